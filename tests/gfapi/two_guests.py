@@ -2,10 +2,9 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """QEMU and nbdkit write an image only with its lock, and ordinary work does not notice that."""
 import concurrent.futures
-import json
+import functools
 import os
 import shutil
-import socket
 import subprocess
 import sys
 import time
@@ -13,6 +12,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import cluster
 import harness
+import qmp
 import selection
 import volumes
 
@@ -46,14 +46,11 @@ class Site:
 
 
 class Process:
-    def __init__(self, site, argv):
+    def __init__(self, site, argv, start=subprocess.Popen):
         self.test, self.home = site.test, site.test.fresh_dir("process")
-        self.socket = self.home + "/socket"
         with open(self.home + "/output", "wb") as out:
-            self.process = subprocess.Popen([word.replace("SOCKET", self.socket) for word in argv],
-                                            env={**os.environ, **site.env}, stdout=out, stderr=out,
-                                            stdin=subprocess.DEVNULL)
-        self.test.await_true(lambda: os.path.exists(self.socket), self.output)
+            self.process = start(argv, env={**os.environ, **site.env}, stdout=out, stderr=out,
+                                 stdin=subprocess.DEVNULL)
 
     def output(self):
         with open(self.home + "/output", encoding="utf-8") as output:
@@ -73,8 +70,10 @@ class Process:
 class Nbdkit(Process):
     def __init__(self, site, url):
         plugin = harness.build_dir() + "/src/nbd/nbdkit-gluster-plugin.so"
-        super().__init__(site, ["nbdkit", "-f", "--log=stderr", "-U", "SOCKET", plugin, url])
-        self.url = "nbd:unix:" + self.socket
+        socket = site.test.fresh_dir("nbd") + "/socket"
+        super().__init__(site, ["nbdkit", "-f", "--log=stderr", "-U", socket, plugin, url])
+        self.test.await_true(lambda: os.path.exists(socket), self.output)
+        self.url = "nbd:unix:" + socket
 
 
 class Qemu(Process):
@@ -82,21 +81,13 @@ class Qemu(Process):
 
     def __init__(self, site, url, kind="raw", more=()):
         super().__init__(site, [
-            "qemu-system-x86_64", "-M", "none", "-nodefaults", "-display", "none",
-            "-qmp", "unix:SOCKET,server=on,wait=off", *more,
-            "-drive", f"if=none,id=d,cache=none,discard=on,format={kind},file={url}"])
+            "qemu-system-x86_64", "-M", "none", "-nodefaults", "-display", "none", *more,
+            "-drive", f"if=none,id=d,cache=none,discard=on,format={kind},file={url}"],
+            functools.partial(qmp.Process, limit_s=LIMIT_S))
         self.ask("query-status")
 
     def ask(self, command, **arguments):
-        with socket.socket(socket.AF_UNIX) as sock:
-            sock.settimeout(LIMIT_S)
-            self.test.await_true(lambda: sock.connect_ex(self.socket) == 0, self.output)
-            with sock.makefile("rw") as stream:
-                for name, words in ("qmp_capabilities", {}), (command, arguments):
-                    json.dump({"execute": name, "arguments": words}, stream)
-                    stream.flush()
-                    reply = next(one for one in map(json.loads, stream)
-                                 if "return" in one or "error" in one)
+        reply = self.process.ask(command, arguments)
         self.test.require("return" in reply, f"{command}: {reply}\n{self.output()}")
         return reply["return"]
 

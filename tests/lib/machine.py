@@ -10,15 +10,14 @@ QEMU interprets the machine's code, so it needs no rights. The kernel comes from
 scripts/install-packages fetches and does not install.
 """
 import glob
-import json
 import os
 import re
 import shutil
-import socket
 import struct
 import subprocess
 
 import harness
+import qmp
 import volumes
 
 ARCHIVES = "/var/cache/apt/archives/"
@@ -146,13 +145,13 @@ class Guest:
     def __init__(self, test, arguments, console=None, memory="256M", prefix=(), cpus=2,
                  system="x86_64"):
         home = test.fresh_dir("guest")
-        self.console, self.control = console or home + "/console", home + "/control"
+        self.console = console or home + "/console"
         with open(self.console, "ab") as out:
-            self.process = subprocess.Popen(
+            self.process = qmp.Process(
                 [*prefix, "qemu-system-" + system, "-accel", "tcg", "-smp", str(cpus), "-m", memory,
                  "-no-reboot", "-display", "none", "-monitor", "none", "-serial", "stdio",
-                 "-qmp", "unix:%s,server=on,wait=off" % self.control, *arguments],
-                env={**os.environ, **volumes.environment()}, stdin=subprocess.PIPE,
+                 *arguments],
+                ANSWER_LIMIT_S, env={**os.environ, **volumes.environment()}, stdin=subprocess.PIPE,
                 stdout=out, stderr=out)
 
     def __enter__(self):
@@ -186,26 +185,12 @@ class Guest:
     def ask(self, command, **arguments):
         """QEMU's answer to a command of its control protocol (QMP)."""
         try:
-            answer = self.talk(command, arguments)
+            answer = self.process.ask(command, arguments)
         except (OSError, ValueError) as error:
             raise harness.Failed("%s: QEMU does not answer: %s" % (command, error)) from error
         if "error" in answer:
             raise harness.Failed("%s: %s" % (command, answer["error"]["desc"]))
         return answer["return"]
-
-    def talk(self, command, arguments):
-        with socket.socket(socket.AF_UNIX) as sock:
-            sock.settimeout(ANSWER_LIMIT_S)
-            sock.connect(self.control)
-            with sock.makefile("rw") as stream:
-                stream.readline()                               # its greeting
-                for name, words in (("qmp_capabilities", {}), (command, arguments)):
-                    stream.write(json.dumps({"execute": name, "arguments": words}) + "\n")
-                    stream.flush()
-                    answer = {"event": None}
-                    while "event" in answer:
-                        answer = json.loads(stream.readline())
-        return answer
 
 
 class Console(Guest):
