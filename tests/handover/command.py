@@ -3,6 +3,7 @@
 """glusterfs --hand-over: what it refuses, and what lasts through failures and successes."""
 import errno
 import fcntl
+import json
 import os
 import subprocess
 import sys
@@ -65,6 +66,15 @@ def virtual_directories_last(test, mount, _):
         os.close(fd)
 
 
+def health_names_the_new_process(test, mount, other):
+    def pids():
+        report = json.loads(mount.pool[0].try_gluster("health", "v", "--json").text)
+        return sorted(client["pid"] for client in report["volumes"][0]["clients"])
+
+    mount.hand_over()
+    test.await_true(lambda: pids() == sorted([*mount.processes(), other.pid]), pids)
+
+
 def all_takes_each_mount_once(test, mount, other):
     other.umount()
     test.run(["mount", "--bind", f"{mount.dir}/dir", other.dir])
@@ -84,7 +94,7 @@ def story(test):
     mount = moving.Mount(pool, args=["--aux-gfid-mount", "--reader-thread-count=3"])
     other = pool.mount("v")
     for case in (others_are_refused, locks_and_waiters_last, virtual_directories_last,
-                 all_takes_each_mount_once):
+                 health_names_the_new_process, all_takes_each_mount_once):
         with test.step(case.__name__, limit=300):
             case(test, mount, other)
     mount.umount()

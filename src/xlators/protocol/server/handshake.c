@@ -265,7 +265,9 @@ static void recoveries_note(struct session *session, const struct dict *in)
 static void note_client(const struct handshake *shake, struct client *client)
 {
     const char *version = dict_get_str(shake->in, "opversion");
+    const char *pid = strstr(dict_get_str(shake->in, "process-uuid") ?: "", "-PID:");
 
+    shake->session->pid = pid ? strtoll(pid + strlen("-PID:"), NULL, 10) : 0;
     client->op_version = version ? atoi(version) : 0;
     word_copy(client->kind, sizeof(client->kind), dict_get_str(shake->in, "process-name"));
     word_copy(shake->session->version, sizeof(shake->session->version),
@@ -375,6 +377,7 @@ static int find_former(struct handshake *shake)
         session->client->trusted = fresh->client->trusted;
         memcpy(session->version, fresh->version, sizeof(fresh->version)); /* after a hand-over */
         session->uid = fresh->uid;
+        session->pid = fresh->pid;
         session->rules = fresh->rules;
         session->rights = fresh->rights;
         free(session->confinement);

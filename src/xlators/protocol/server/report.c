@@ -41,14 +41,6 @@ static const char *version_of(const struct session *session)
     return client_is_glusterfs(session->client) ? "glusterfs" : session->version;
 }
 
-/* On the client's host, as its process-uuid says. 0: unknown. */
-static json_int_t pid_of(const struct client *client)
-{
-    const char *at = strstr(client->uid, "-PID:");
-
-    return at ? strtoll(at + strlen("-PID:"), NULL, 10) : 0;
-}
-
 static void client_add(struct rpc_conn *conn, void *arg)
 {
     const struct session *session = rpc_conn_user(conn);
@@ -74,7 +66,7 @@ static void client_add(struct rpc_conn *conn, void *arg)
                               session->client->kind, "obeys-standing",
                               (int)!client_is_glusterfs(session->client),
                               "version", version_of(session), "pid",
-                              pid_of(session->client), "timed-sync",
+                              (json_int_t)session->pid, "timed-sync",
                               session->has_timed_sync ? json_true() : NULL));
 }
 

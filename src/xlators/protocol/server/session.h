@@ -100,6 +100,7 @@ struct session {
     _Atomic bool is_local;         /* it has had a lease channel */
     char version[16];              /* of Mortar, as it said at first; or "" */
     int64_t uid;                   /* of its process, as it says; -1: unknown */
+    int64_t pid;                   /* likewise, on its own host; 0: unknown */
     uint32_t recoveries;           /* of its mount; reported until the next */
     uint64_t recovery_shown_ns;
     _Atomic bool has_timed_sync;   /* see TIMED_SYNC_KEY */
