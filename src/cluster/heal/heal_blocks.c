@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "cluster/heal/heal_compare.h"
+#include "cluster/heal/heal_daemon.h"
 #include "core/env.h"
 #include "fop/bitrot_compare.h"
 
@@ -107,6 +108,7 @@ static bool blocks_repair(struct heal *root, unsigned brick, block_repair_fn *re
             is_restored = size_restore(heal, &block, brick) == 0;
         const uint64_t number = MIN(be64toh(block.number), INT64_MAX / SPAN_BYTES - 1);
         if (ret == 0 && (is_restored || repair(heal, number * SPAN_BYTES, brick) == 0)) {
+            root->healer->repairs++;
             has_repaired = true;
             failures = 0;
         }

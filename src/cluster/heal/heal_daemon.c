@@ -278,11 +278,12 @@ static void healer_run(void *arg)
         sweep.heals_ancestry = !previous.healed && !previous.busy && previous.missing;
         sweep.expects_busy = sweep.is_routine && !previous.healed;
         sweep.samples_dirty = sweep.expects_busy && ++sweeps % SWEEPS_PER_DIRTY_INDEX != 0;
-        uint64_t start_ns = env_now_ns();
+        const uint64_t start_ns = env_now_ns(), repairs = healer->repairs;
         if (sweep_run(healer, &survey, &sweep) < 0 || sweep.sum.found > 0)
             heal_rest_end(healer); /* the next sweep tries again */
-        /* One slow sweep may only have waited for a lock or a brick. */
-        const uint64_t took_ns = env_now_ns() - start_ns;
+        /* Only wasted time counts. One slow sweep may just have waited for a lock or a brick. */
+        const bool has_worked = sweep.sum.healed || healer->repairs != repairs;
+        const uint64_t took_ns = has_worked ? 0 : env_now_ns() - start_ns;
         pause_ns = pause_after(&sweep, MIN(took_ns, previous_ns), survey.settings.timeout_s);
         previous_ns = took_ns;
         previous = sweep.sum;

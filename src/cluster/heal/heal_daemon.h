@@ -126,6 +126,7 @@ struct healer {
     struct inode *root;
     uint64_t created_ns;
     _Atomic unsigned long long jobs;
+    _Atomic unsigned long long repairs; /* of spans with bad blocks */
     _Atomic unsigned running_jobs;
     _Atomic bool is_stopping;
     struct heal_rest rest;

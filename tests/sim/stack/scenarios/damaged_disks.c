@@ -10,6 +10,10 @@ enum {
     SHAPES = 5,
     ROUNDS = 4,
     COMPARISON_MS = 30000,
+    SPAN_PAGES = 32,
+    SLOW_SPANS = 5,
+    SLOW_LINK_MS = 40,
+    REPAIR_MS = 12000,
 };
 
 static const struct shape shapes[SHAPES] = {
@@ -317,6 +321,31 @@ static void damage_from_before_the_conversion_is_outvoted(void)
     read_from_every_brick();
 }
 
+/* The heal daemon backs off after slow sweeps, but only if they have achieved nothing. */
+static void slow_repairs_do_not_delay_the_next(void)
+{
+    plugins_enable("write-through");
+    plugins_enable("bitrot");
+    begin_without_heal(shapes[0]);
+    bitrot_operate(&first);
+    sectors_create(SLOW_SPANS * SPAN_PAGES);
+    sleep_ms(IDLE_MS);
+    heal_all();
+    sim_slow(HEALER, admin_server(0), SLOW_LINK_MS * NS_PER_MS, 0);
+    for (unsigned round = 1; round <= ROUNDS; round++) {
+        const uint64_t began_ns = env_now_ns();
+        for (uint64_t span = 0; span < SLOW_SPANS; span++)
+            sim_disk_damage(admin_server(0), SIM_CHANGED_BYTES, image_disk_path(0),
+                            span * SPAN_PAGES * PAGE);
+        bitrot_operate(&first);
+        sleep_ms(1000);
+        const long long repaired = bitrot_await_passes();
+        const unsigned took_ms = (unsigned)((env_now_ns() - began_ns) / NS_PER_MS);
+        if (took_ms > REPAIR_MS || repaired != (long long)round * SLOW_SPANS)
+            wrong("round %u has taken %u ms, with %lld repairs so far", round, took_ms, repaired);
+    }
+}
+
 const struct scenario damaged_disk_scenarios[] = {
     { "sums-crashes", crashes_and_full_disks_leave_every_block_readable },
     { "sums-changed-bytes", changed_bytes_are_neither_read_nor_copied },
@@ -324,6 +353,7 @@ const struct scenario damaged_disk_scenarios[] = {
     { "sums-lost-write", a_lost_write_is_neither_read_nor_copied },
     { "sums-misdirected-write", a_misdirected_write_is_neither_read_nor_copied },
     { "sums-outgrown", a_file_that_outgrows_its_xattr_keeps_its_sums },
+    { "sums-slow-repairs", slow_repairs_do_not_delay_the_next },
     { "sums-drain", a_drain_leaves_damage_behind },
     { "sums-lost-write-and-power", a_lost_write_before_a_power_cut_loses_to_two_copies },
     { "sums-conversion", damage_from_before_the_conversion_is_outvoted },
