@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Scenarios with bricks that join, leave, fail or fall behind. */
+#include <limits.h>
+#include <unistd.h>
+
 #include "../trace.h"
+#include "../trash.h"
 #include "cluster/cluster.h"
 #include "fop/fop_codec.h"
 #include "steps.h"
@@ -442,7 +446,33 @@ static void a_deleted_file_stays_readable_on_two_bricks(void)
     run_verify();
 }
 
+static bool has_trash(unsigned brick)
+{
+    char path[PATH_MAX];
+
+    snprintf(path, sizeof(path), "%s/.trashcan", pool_volume()->bricks[brick].path);
+    return access(path, F_OK) == 0;
+}
+
+/* Its directory would need a heal. In odd seeds the brick stays away. */
+static void the_trash_waits_briefly_for_a_late_brick(void)
+{
+    begin(replica_3);
+    crash_brick(2);
+    trash_run_prepare();
+    if (has_trash(0))
+        wrong("the trash is made at once, without the third brick");
+    if (world_seed % 2 == 0)
+        server_boot(admin_server(2));
+    sleep_ms(10000);
+    if (!has_trash(0) || has_trash(2) != (world_seed % 2 == 0))
+        wrong("the trash is not on the bricks that are up");
+    if (world_seed % 2)
+        boot_brick(2);
+}
+
 const struct scenario brick_scenarios[] = {
+    { "trash-late-brick", the_trash_waits_briefly_for_a_late_brick },
     { "superseded-volfile", an_edit_of_the_graph_does_not_wait_for_the_next_one },
     { "one-to-three-outage", empty_bricks_do_not_outvote_the_full_one },
     { "two-sinks-interrupted", an_interrupted_heal_of_two_sinks_is_no_split_brain },

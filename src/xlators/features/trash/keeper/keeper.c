@@ -14,6 +14,8 @@ enum {
     ROUND_S = 5,
     REST_FACTOR = 50, /* it rests so many times longer than a round has taken */
     REST_S_MAX = 3600,
+    START_WAIT_S = 3,
+    START_POLL_MS = 20,
 };
 
 int trash_claim_lock(struct job *job)
@@ -42,6 +44,29 @@ static bool is_leader(struct trash_keeper *keeper)
     graph_leave(graph);
     HOLD(&keeper->mutex);
     return *first && strstr(keeper->own_bricks, first);
+}
+
+static bool lacks_a_brick(const struct trash_keeper *keeper)
+{
+    struct graph *graph = keeper->io.xl->graph;
+    bool is_lacking = false;
+
+    graph_enter(graph);
+    for (uint32_t i = 0; i < graph->count; i++)
+        is_lacking |= graph->xlators[i]->child_count == 0 &&
+                      graph->xlators[i]->told != EVENT_CHILD_UP;
+    graph_leave(graph);
+    return is_lacking;
+}
+
+/* The bricks start at the same time as this daemon. If it made the trash's directories as soon as
+ * it has a quorum, a new volume would begin with a heal. */
+static void bricks_await(const struct trash_keeper *keeper)
+{
+    const uint64_t until_ns = env_now_ns() + START_WAIT_S * NS_PER_S;
+
+    while (!keeper->is_stopping && lacks_a_brick(keeper) && env_now_ns() < until_ns)
+        env_sleep(START_POLL_MS * NS_PER_MS);
 }
 
 static int top_maintain(struct trash_keeper *keeper)
@@ -144,6 +169,7 @@ static void upkeep_run(void *arg)
     uint64_t due_ns = 0;
     int previous = 0;
 
+    bricks_await(keeper);
     while (!keeper->is_stopping) {
         if (round_await(keeper))
             due_ns = 0;
