@@ -85,7 +85,7 @@ OUTSIDE_ALLOWED = {
     ("src/mgmt/main/main.c", "setenv"): "for the children, before there is a thread",
     ("src/mgmt/main/main.c", "unsetenv"): "likewise",
     ("src/mgmt/main/environment.c", "setenv"): "likewise",
-    ("src/xlators/mount/fuse/host/holder.c", "usleep"): "a process of its own, without fibers",
+    ("src/xlators/mount/fuse/host/holder.c", "ppoll"): "a process of its own, without fibers",
     ("src/xlators/mount/fuse/host/holder_watch.c", "poll"): "likewise",
     ("src/xlators/mount/fuse/host/holder_watch.c", "shutdown"): "likewise",
     ("src/xlators/mount/fuse/host/holder_watch.c", "sleep"): "likewise",
