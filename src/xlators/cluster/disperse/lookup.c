@@ -9,6 +9,8 @@
 #include "fop/lock_keys.h"
 #include "xlators/cluster/disperse/operations.h"
 
+#define REORDERED_NS_MAX 10000 /* each overtaken change adds one */
+
 #define REMOVAL_NS (2 * NS_PER_S) /* from its first brick to its last */
 
 enum {
@@ -72,22 +74,31 @@ static brick_set attribute_sources(const struct disperse *disperse, const struct
     return largest_group(fan, newest & current ? newest & current : newest, has_same_attributes);
 }
 
-/* Until a burst has ended, and in a snapshot of it, fragments may differ (cluster/times.h). */
-static brick_set latest_of(const struct fanout *fan, brick_set sources)
+static struct burst_times times_of(const struct fanout *fan, unsigned brick)
 {
-    struct burst_times latest = { 0 };
-    brick_set found = 0;
+    return (struct burst_times){ ns_of(stat_of(fan, brick)->mtime),
+                                 ns_of(stat_of(fan, brick)->ctime) };
+}
+
+static bool is_near(uint64_t a_ns, uint64_t b_ns)
+{
+    return MAX(a_ns, b_ns) - MIN(a_ns, b_ns) <= REORDERED_NS_MAX;
+}
+
+/* Until a burst has ended, and in a snapshot of it, fragments may be nanoseconds apart
+ * (cluster/times.h). The latest then counts. Times that each brick's own clock has given are
+ * further apart, and those of the chosen brick stay the file's. */
+static unsigned latest_near(const struct fanout *fan, brick_set sources, unsigned chosen)
+{
+    const struct burst_times own = times_of(fan, chosen);
 
     for_each_brick(i, sources) {
-        const struct iatt *stat = stat_of(fan, i);
-        const struct burst_times times = { ns_of(stat->mtime), ns_of(stat->ctime) };
-        if (times_are_later(times, latest)) {
-            latest = times;
-            found = 0;
-        }
-        found |= times_are_later(latest, times) ? 0 : BRICK_BIT(i);
+        const struct burst_times times = times_of(fan, i);
+        if (is_near(times.mtime_ns, own.mtime_ns) && is_near(times.ctime_ns, own.ctime_ns) &&
+            times_are_later(times, times_of(fan, chosen)))
+            chosen = i;
     }
-    return found;
+    return chosen;
 }
 
 static void take(const struct disperse *disperse, struct fanout *fan, brick_set sources,
@@ -97,7 +108,8 @@ static void take(const struct disperse *disperse, struct fanout *fan, brick_set 
     const gfid_t gfid = stat_of(fan, bricks_first(sources))->gfid;
 
     fop_reply_fini(op, reply);
-    fanout_take(fan, disperse_choose(&disperse->cluster, &gfid, latest_of(fan, sources)), reply);
+    fanout_take(fan, latest_near(fan, sources, disperse_choose(&disperse->cluster, &gfid, sources)),
+                reply);
     marks_scale(disperse, fop_reply_stat(op, reply), size);
     marks_hide(*fop_reply_xdata(op, reply));
 }
