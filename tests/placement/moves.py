@@ -89,7 +89,7 @@ def moved_bricks_keep_their_journals(test, clinic):
 
 
 def describe(brick, hidden=".glusterfs"):
-    """Every inode, with everything but its number and its ctime."""
+    """Every inode, but not its ctime, its number or the xattr that names that number."""
     rows = {}
     for folder, folders, names, fd in os.fwalk(brick):
         folders[:] = [name for name in folders if not name.startswith(hidden)]
@@ -103,7 +103,7 @@ def describe(brick, hidden=".glusterfs"):
                 status.st_mode, status.st_uid, status.st_nlink, status.st_rdev, status.st_mtime_ns,
                 content, {key: os.getxattr(path, key, follow_symlinks=False)
                           for key in os.listxattr(path, follow_symlinks=False)
-                          if "SGI_ACL" not in key})
+                          if "SGI_ACL" not in key and key != "trusted.bit-rot.mortar"})
     return rows
 
 

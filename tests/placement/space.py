@@ -31,6 +31,7 @@ def await_space(clinic, disk, **mibs):
 def shared_blocks_count_once_and_plans_expand_them(test, clinic):
     here = clinic.here
     disks, mount = create(clinic, "replica 3", **XFS)
+    here.gluster("volume", "bitrot", "v", "disable")    # each clone's checksums take space too
     placing.populate(mount.dir, 2, 16 * MIB)
     for number in range(30):
         test.run(["cp", mount.dir + "/d0/f0", f"{mount.dir}/copy{number}"])
