@@ -132,7 +132,8 @@ def overlays_stack_twice_without_passthrough(test, volume):
 
 def pages_are_dropped_after_a_power_cut(test, volume):
     """It can take back an overwrite and keep the new mtime. A new mount of a brick's directory
-    counts as a reboot."""
+    counts as a reboot. The imitation edits stopped bricks, which checksums would call damage."""
+    volume.server.try_gluster("volume", "bitrot", volume.name, "disable")
     mine, theirs = volume.mount().path, volume.mount().path
     for name in "open", "closed":
         (theirs / name).write_bytes(b"lost")
