@@ -68,6 +68,18 @@ def check_round(test, volume, disks):
     test.equal(volume.paths(), [], "the trash can be emptied")
 
 
+def a_file_that_has_kept_both_names_counts_as_restored(test, volume):
+    volume.shell("echo kept >both; rm both")
+    entry, = (path for path in files_below(volume.dir + "/.trashcan") if "both" in path)
+    os.link(f"{volume.dir}/.trashcan{entry}", volume.dir + "/both")
+    result = trash(volume, "restore", "/both")
+    test.equal(result.status, 0, result.text)
+    test.equal((volume.paths(), healing.read(volume.dir + "/both")), ([], b"kept\n"),
+               "the trash and the file")
+    volume.shell("rm both")
+    volume.command("trash", "purge")
+
+
 def story(test):
     pool = cluster.Cluster(test, servers=3)
     disks = [power.Disk(server) for server in pool.servers]
@@ -76,6 +88,7 @@ def story(test):
             volume = bins.Volume(pool, name, LAYOUTS[name], bricks=[
                 disks[index % 3].brick(f"{name}{index}")
                 for index in range(cluster.layout(LAYOUTS[name])[1])])
+            a_file_that_has_kept_both_names_counts_as_restored(test, volume)
             for _ in range(test.number(1, 4)):
                 check_round(test, volume, disks)
             volume.stop()

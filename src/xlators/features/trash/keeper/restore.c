@@ -181,6 +181,19 @@ static int link_restore(const struct trash_io *io, const struct trash_entry *ent
     return ret ?: trash_erase(io, &entry->parent, entry->name, false);
 }
 
+/* A rename that a power cut has interrupted can leave both names. The file is then back already. */
+static int file_restore(const struct trash_io *io, const struct trash_entry *entry,
+                        const gfid_t *dir, const char *name)
+{
+    const int ret = trash_move(io, &entry->parent, entry->name, dir, name, NULL);
+    struct iatt stat;
+
+    if (ret != -EEXIST || trash_lookup(io, dir, name, &stat) < 0 ||
+        !gfid_equal(&stat.gfid, &entry->gfid) || stat.nlink < 2)
+        return ret;
+    return trash_erase(io, &entry->parent, entry->name, false);
+}
+
 /* Whether it was gone before the removal of the nearest directory above it began. */
 static bool predates_removal(const struct restore *restore, const struct trash_entry *entry)
 {
@@ -247,7 +260,7 @@ static int entry_restore(struct restore *restore, const struct trash_entry *entr
     if (entry->kind == TRASH_LINK)
         return link_restore(restore->io, entry, &dir, slash + 1);
     return journal_check(restore, entry, &dir, slash + 1)
-               ?: trash_move(restore->io, &entry->parent, entry->name, &dir, slash + 1, NULL);
+               ?: file_restore(restore->io, entry, &dir, slash + 1);
 }
 
 int trash_restore(struct trash_job *job, const struct trash_scan *scan)
