@@ -80,6 +80,16 @@ def a_file_that_has_kept_both_names_counts_as_restored(test, volume):
     volume.command("trash", "purge")
 
 
+def an_unused_record_holds_nothing_back(test, volume):
+    """A power cut can leave such a record too."""
+    volume.shell("mkdir again; touch again/early again/late; rm again/early")
+    volume.shell("rm -r again; mkdir again")
+    outputs = [trash(volume, "restore", "/again").text for _ in range(2)]
+    test.equal(files_below(volume.dir + "/again"), {"/early", "/late"}, f"after {outputs}")
+    volume.shell("rm -r again")
+    volume.command("trash", "purge")
+
+
 def story(test):
     pool = cluster.Cluster(test, servers=3)
     disks = [power.Disk(server) for server in pool.servers]
@@ -89,6 +99,7 @@ def story(test):
                 disks[index % 3].brick(f"{name}{index}")
                 for index in range(cluster.layout(LAYOUTS[name])[1])])
             a_file_that_has_kept_both_names_counts_as_restored(test, volume)
+            an_unused_record_holds_nothing_back(test, volume)
             for _ in range(test.number(1, 4)):
                 check_round(test, volume, disks)
             volume.stop()

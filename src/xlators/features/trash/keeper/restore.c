@@ -22,6 +22,7 @@ struct directory {
 struct restore {
     struct trash_job *job;
     const struct trash_io *io;
+    const struct trash_scan *scan;
     struct map directories; /* by their new paths, parents first */
     struct map removals;    /* when each began, by the old path of its directory */
 };
@@ -208,9 +209,25 @@ static bool predates_removal(const struct restore *restore, const struct trash_e
     return false;
 }
 
-static int removal_note(struct restore *restore, const struct trash_entry *entry)
+/* Whether the trash still has a file of the removal that this record belongs to. */
+static bool removal_has_files(const struct trash_scan *scan, const struct trash_entry *record)
 {
-    if (!entry->series_began.sec)
+    const struct trash_entry *end = scan->entries + scan->count;
+    const size_t bytes = strlen(record->path);
+
+    for (const struct trash_entry *at = record;
+         at < end && strncmp(at->path, record->path, bytes) == 0; at++)
+        if (at->path[bytes] == '/' && at->kind != TRASH_DIRECTORY &&
+            iatt_time_compare(at->latest, record->series_began) >= 0)
+            return true;
+    return false;
+}
+
+/* A record stays in the trash if another directory has its name. It must not hold earlier deletions
+ * back for ever. */
+static int removal_note(struct restore *restore, const struct trash_entry *entry, bool is_used)
+{
+    if (!entry->series_began.sec || (!is_used && !removal_has_files(restore->scan, entry)))
         return 0;
     struct iatt_time *began = map_put(&restore->removals, entry->path, strlen(entry->path));
     if (!began)
@@ -249,9 +266,11 @@ static int entry_restore(struct restore *restore, const struct trash_entry *entr
     if (asprintf(&text, "%s%s", job->destination ?: job->path, entry->path + strlen(job->path)) < 0)
         return -ENOMEM;
     AUTO_FREE char *path = text;
-    if (entry->kind == TRASH_DIRECTORY)
-        return removal_note(restore, entry)
-                   ?: directory_get(restore, path, strlen(path), entry, &dir);
+    if (entry->kind == TRASH_DIRECTORY) {
+        const int got = directory_get(restore, path, strlen(path), entry, &dir);
+        const struct directory *made = map_get(&restore->directories, path, strlen(path));
+        return removal_note(restore, entry, got < 0 || (made && made->record.name)) ?: got;
+    }
     const char *slash = strrchr(path, '/');
     const int ret = slash ? directory_get(restore, path, (size_t)(slash - path), NULL, &dir)
                           : -EEXIST;
@@ -265,7 +284,7 @@ static int entry_restore(struct restore *restore, const struct trash_entry *entr
 
 int trash_restore(struct trash_job *job, const struct trash_scan *scan)
 {
-    struct restore restore = { job, &job->keeper->io, map_of(sizeof(struct directory)),
+    struct restore restore = { job, &job->keeper->io, scan, map_of(sizeof(struct directory)),
                                map_of(sizeof(struct iatt_time)) };
     struct trash_pacing pacing = { .job = &job->claim.job };
     const char *previous = "";
