@@ -7,9 +7,11 @@ import time
 from xml.etree import ElementTree
 
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "bitrot"))
 import cluster
 import harness
 import healing
+import rot
 
 SILENCE_S = 5       # longer than a brick tolerates from a daemon that may hold locks
 
@@ -38,7 +40,8 @@ def main(test):
     pool = cluster.Cluster(test)
     with test.step("the daemons come to rest", 600):
         volumes = [healing.Replicas(pool, name, layout) for name, layout in (
-            ("changed", "replica 3"), ("coded", "disperse 3"), ("cut", "replica 3"))]
+            ("changed", "replica 3"), ("coded", "disperse 3"), ("cut", "replica 3"),
+            ("rotting", "replica 3"))]
         for volume in volumes:
             healing.write(volume.dir + "/file", b"first")
         test.check(not rests(volumes[0]), "at first they send heartbeats")
@@ -51,6 +54,13 @@ def main(test):
             test.await_true(lambda one=volume, old=before: all(map(bytes.__gt__, stamps(one), old)),
                             "they rise")
             test.timed(time.monotonic() - began < 4, "as soon as without a rest")
+    with test.step("a block that a scrub finds bad is repaired", 120):
+        volume, began = volumes[3], time.monotonic()
+        copy = volume.bricks[1].dir + "/file"
+        rot.flip(copy, 0)
+        pool[0].gluster("volume", "bitrot", volume.name, "scrub", "ondemand")
+        test.await_true(lambda: healing.read(copy) == b"first", "it is", 90)
+        test.timed(time.monotonic() - began < 20, "before a resting daemon's next crawl")
     with test.step("a write that only the client could not deliver is healed", 300):
         volume = volumes[2]
         pool.cut(pool.client, [pool[2]])

@@ -7,7 +7,6 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "cluster/heal/heal_blocks.h"
 #include "cluster/sideline.h"
 #include "core/env.h"
 #include "graph/gate.h"
@@ -31,7 +30,7 @@ struct sweep {
 struct survey {
     struct heal_settings settings;
     brick_set bricks; /* to crawl */
-    bool is_complete, repairs_bitrot;
+    bool is_complete;
 };
 
 /* A process keeps the UUID that it has started with, even if its server gets another. So the UUIDs
@@ -78,7 +77,6 @@ static int survey_take(struct heal *root, void *arg)
     survey->settings = root->settings;
     survey->bricks = heal_own_bricks(root);
     survey->is_complete = root->up == root->settings.all;
-    survey->repairs_bitrot = heal_repairs_bitrot(root);
     return 0;
 }
 
@@ -267,8 +265,7 @@ static void healer_run(void *arg)
             continue;
         healer->rest.own = survey.bricks;
         due_ns = env_now_ns() + RESTING_POLL_S * NS_PER_S;
-        /* A scrub finds bad blocks without changing the brick. */
-        if (survey.repairs_bitrot || survey.settings.timeout_s < RESTING_POLL_S)
+        if (survey.settings.timeout_s < RESTING_POLL_S)
             heal_rest_end(healer);
         if (!survey.settings.is_enabled)
             continue;

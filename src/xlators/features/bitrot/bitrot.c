@@ -144,6 +144,8 @@ static int bitrot_any(struct xlator *xl, struct call *call, enum fop op, const v
         return command_serve(bitrot, call, &in->ipc, reply);
     if (op == FOP_IPC && in->ipc.op == COMMIT_MARKS)
         return commit_serve(bitrot);
+    if (op == FOP_IPC && in->ipc.op == STANDING_REST) /* a scrub finds work without a change */
+        return may_have_bad(bitrot) || copies_need_comparing(bitrot) ? -EBUSY : 0;
     AUTO(inode) overwritten = overwritten_by(bitrot, op, in);
     struct written written = { .inode = overwritten, .extent.end = UINT64_MAX };
     const bool writes = overwritten || written_by(op, args, &written);

@@ -93,15 +93,19 @@ static int serve_command(struct session *session, struct call *call, const struc
     return 0;
 }
 
-static int serve_rest(struct session *session, const struct call *call,
-                      const struct stamp_clock *clock)
+/* A translator that has work for the heal daemon objects with EBUSY. */
+static int serve_rest(struct session *session, struct call *call, const struct ipc_args *in,
+                      struct ipc_reply *out)
 {
+    const struct stamp_clock *clock = &((struct server *)session->server->state)->stamp;
+
     if (call->pid != PID_SELF_HEAL)
         return -EPERM;
     if (clock->has_changed || env_now_ns() < clock->set_ns + NO_REST_NS)
         return -EBUSY;
-    session->is_resting = true;
-    return 0;
+    session->is_resting = true; /* before a lock request can overtake this one */
+    const int ret = graph_call(session->server->graph, &session->export_, call, FOP_IPC, in, out);
+    return ret == -EBUSY ? ret : 0;
 }
 
 static int serve_timed_sync(struct session *session, const struct ipc_args *in)
@@ -127,7 +131,7 @@ int standing_stage(struct session *session, struct call *call, enum fop op, cons
     if (op == FOP_IPC && (ipc->op == STANDING_GET || ipc->op == STANDING_SET))
         return serve_command(session, call, ipc, reply);
     if (op == FOP_IPC && ipc->op == STANDING_REST)
-        return serve_rest(session, call, clock);
+        return serve_rest(session, call, ipc, reply);
     if (fop_info[op].modifies != MODIFIES_NOTHING && !clock->has_changed)
         clock->has_changed = true;
     return stage_next(STAGE_STANDING, session, call, op, args, reply);
