@@ -1,23 +1,24 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The parts of a brick's report to glusterd (docs/management.md). Each is the answer to one
- * question, which glusterd sends by itself to a brick of an earlier release. */
+ * question. */
 #pragma once
 
 #include "rpc/json_fields.h"
 
-/* In the order in which they are read. The last two may wait for the disk. */
+/* In the order in which they are read. Those from REPORT_PENDING on may wait for the disk. */
 enum report_part {
     REPORT_WATCH,
     REPORT_CLIENTS,
     REPORT_PENDING,
     REPORT_QUARANTINE,
+    REPORT_DATA,
     REPORT_PARTS
 };
 
 static inline const char *report_part_name(enum report_part part)
 {
     static const char *const names[REPORT_PARTS] = { "disk-state", "clients", "pending-count",
-                                                     "quarantine-list" };
+                                                     "quarantine-list", "data-state" };
 
     return names[part];
 }

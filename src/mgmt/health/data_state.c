@@ -9,7 +9,10 @@
 
 json_t *data_state_ask(const struct inquiry *inquiry, const struct volume *volume)
 {
-    return data_bricks_ask(inquiry->glusterd, volume, "data-state", inquiry->until_ns);
+    return bricks_ask_all(inquiry->glusterd, volume, ALL_BRICKS,
+                          json_pack("{s:s, s:s, s:b}", "command", "ask", "what", "data-state",
+                                    "routine", inquiry->is_routine),
+                          inquiry->until_ns);
 }
 
 const json_t *data_state_part(const json_t *replies, size_t brick, const char *part)

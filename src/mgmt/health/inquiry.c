@@ -20,7 +20,7 @@ struct inquiry inquiry_of(struct glusterd *glusterd, const struct config *config
                           const struct volume *only, unsigned limit_ms)
 {
     return (struct inquiry){ glusterd, config, only, limit_ms,
-                             env_now_ns() + limit_ms * NS_PER_MS };
+                             env_now_ns() + limit_ms * NS_PER_MS, false };
 }
 
 struct inquiry inquiry_for_metrics(struct glusterd *glusterd, const struct config *config,
@@ -117,12 +117,11 @@ static void part_merge(json_t *answers, struct part *part)
 /* Returns {pool: {fields}, volumes: {NAME: {fields}}}. */
 static json_t *features_ask(void *arg)
 {
-    const struct inquiry *like = arg;
-    const struct inquiry inquiry = inquiry_of(like->glusterd, like->config, like->only,
-                                              like->limit_ms);
+    struct inquiry inquiry = *(const struct inquiry *)arg;
     struct fgroup group;
     size_t count = 0;
 
+    inquiry.until_ns = env_now_ns() + inquiry.limit_ms * NS_PER_MS;
     while (features[count])
         count++;
     AUTO_FREE struct part *parts = calloc(count + 1, sizeof(*parts));
@@ -162,6 +161,7 @@ json_t *health_answers_here(const json_t *request, void *arg)
     const uint64_t limit_ms = MIN((uint64_t)field_number(request, "limit-ms"), LIMIT_MAX_MS);
     struct inquiry inquiry = inquiry_of(glusterd, config, NULL, (unsigned)limit_ms);
 
+    inquiry.is_routine = command_truth(request, "routine");
     if (command_number(request, "index", -1) != (int64_t)config->index || limit_ms == 0)
         return command_error(-1, ESTALE, "This server has another configuration");
     return answers_here(&inquiry, (uint64_t)MAX(field_number(request, "age-max-ms"), 0));
@@ -175,9 +175,9 @@ static json_t *answers_of_leader(const struct inquiry *inquiry, unsigned age_max
 
     if (leader == 0 || leader > config->members.count)
         return NULL;
-    json_t *request = json_pack("{s:s, s:I, s:i, s:i}", "command", "health-answers", "index",
+    json_t *request = json_pack("{s:s, s:I, s:i, s:i, s:b}", "command", "health-answers", "index",
                                 (json_int_t)config->index, "limit-ms", inquiry->limit_ms,
-                                "age-max-ms", age_max_ms);
+                                "age-max-ms", age_max_ms, "routine", inquiry->is_routine);
     json_auto_t *reply = server_call(inquiry->glusterd, &config->members.list[leader - 1].node,
                                      request, inquiry->until_ns + LEADER_MARGIN_MS * NS_PER_MS);
     return command_number(reply, "ret", -1) == 0 ? TAKE(reply) : NULL;

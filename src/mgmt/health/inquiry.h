@@ -10,6 +10,7 @@ struct inquiry {
     const struct volume *only; /* NULL: all volumes */
     unsigned limit_ms;
     uint64_t until_ns; /* when that time is over */
+    bool is_routine;   /* as in struct tolerance */
 };
 
 struct inquiry inquiry_of(struct glusterd *glusterd, const struct config *config,

@@ -156,7 +156,8 @@ static json_t *report_make(struct glusterd *glusterd, const char *volume,
 
     if (volume && !only)
         return NULL;
-    const struct inquiry inquiry = inquiry_of(glusterd, config, only, limit_ms_of(config, only));
+    struct inquiry inquiry = inquiry_of(glusterd, config, only, limit_ms_of(config, only));
+    inquiry.is_routine = tolerance.is_routine;
     struct inquiries *inquiries = inquiries_start(&inquiry, tolerance.age_max_ms);
     json_t *report = report_join(glusterd, config, only, inquiry.limit_ms, tolerance);
     inquiries_finish(inquiries, report);

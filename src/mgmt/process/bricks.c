@@ -295,9 +295,21 @@ static struct keeper *keeper_get(struct bricks *bricks, const struct volume *vol
     return keeper ? keeper_ref(keeper) : NULL;
 }
 
+static json_t *reported_answer(struct bricks *bricks, const struct volume *volume, unsigned index,
+                               const char *what)
+{
+    json_auto_t *report = bricks_calm_report(bricks, volume, index);
+    const json_t *answer = json_object_get(report, what);
+
+    return json_is_object(answer) ? json_deep_copy(answer) : NULL;
+}
+
 int bricks_ask(struct bricks *bricks, const struct volume *volume, unsigned index,
                const json_t *request, uint64_t until_ns, json_t **ret_reply)
 {
+    if (command_truth(request, "routine") &&
+        (*ret_reply = reported_answer(bricks, volume, index, command_text(request, "what", ""))))
+        return 0;
     AUTO(keeper) keeper = keeper_get(bricks, volume, index);
     struct brick_process process = { .fd = -1 };
     if (keeper)

@@ -49,7 +49,8 @@ struct brick_state {
 };
 void bricks_state(struct bricks *bricks, const struct volume *volume, unsigned index,
                   struct brick_state *ret_state) nowait;
-/* A command to a brick's control socket (docs/management.md). -ENOTCONN: it is down. */
+/* A command to a brick's control socket (docs/management.md). -ENOTCONN: it is down.
+ * With "routine", a question that bricks_calm_report answers is not sent. */
 must_check int bricks_ask(struct bricks *bricks, const struct volume *volume, unsigned index,
                           const json_t *request, uint64_t until_ns, json_t **ret_reply);
 

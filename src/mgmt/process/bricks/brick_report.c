@@ -12,9 +12,10 @@ static json_t *part_of(const json_t *report, enum report_part part)
     return json_object_get(report, report_part_name(part));
 }
 
+/* Whoever needs REPORT_DATA asks for it if it is missing. */
 static bool is_complete(const json_t *report)
 {
-    for (enum report_part i = 0; i < REPORT_PARTS; i++)
+    for (enum report_part i = 0; i < REPORT_DATA; i++)
         if (!part_of(report, i))
             return false;
     return true;
