@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Each kind of compound request and batches of writes are used by a real mount on real bricks."""
+import concurrent.futures
 import glob
 import mmap
 import os
@@ -129,11 +130,35 @@ def extending_direct_writes_go_in_runs(test, pool):
     volume.stop()
 
 
+def long_direct_reads_are_parallel_and_current(test, pool):
+    """Another mount rewrites the file before each call."""
+    volume = healing.Replicas(pool, "edit", "replica 3")
+    other, source = pool.mount("edit"), random.Random(1)
+    healing.write(other.dir + "/film", b"")
+    fd, position = os.open(volume.dir + "/film", os.O_RDWR | os.O_DIRECT), 0
+    with mmap.mmap(-1, 21 * MIB) as memory, open(fd, "r+b", 0) as file:
+        for skew, size in (0, MIB), (0, 3 * MIB), (512, 2 * MIB + 4096), (0, 19 * MIB), (0, 8 * MIB):
+            film = source.randbytes(28 * MIB + 1000)
+            healing.write(other.dir + "/film", film, 0)
+            with memoryview(memory)[skew:skew + size] as buffer:
+                count = file.readinto(buffer)
+                test.check(buffer[:count] == film[position:position + size], f"a read of {size}")
+            position += count
+            test.check(os.pread(fd, size, 4096) == film[4096:4096 + size], f"a pread of {size}")
+        with concurrent.futures.ThreadPoolExecutor(4) as threads:
+            frames = threads.map(lambda at: os.pread(fd, 4 * MIB, at), range(0, len(film), 4 * MIB))
+            test.check(b"".join(frames) == film, "what four threads read at once")
+    test.equal(position, len(film), "the last read ends with the file")
+    test.check(counter(volume.mounts[0].statedump(), "pieces_read_ahead") > 0, "pieces read ahead")
+    other.umount()
+    volume.stop()
+
+
 def main(test):
     pool = cluster.Cluster(test)
     for case in (small_files_take_their_locks_along, a_new_block_is_created_locked,
                  small_writes_share_requests, extending_direct_writes_go_in_runs,
-                 a_full_brick_fails_only_its_share):
+                 long_direct_reads_are_parallel_and_current, a_full_brick_fails_only_its_share):
         with test.step(case.__name__.replace("_", " "), 600):
             case(test, pool)
 

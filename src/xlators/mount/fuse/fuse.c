@@ -420,6 +420,7 @@ static void fuse_dump(struct xlator *xl, struct dump *dump)
     dump_value(dump, "interrupts", "%llu", (unsigned long long)fuse->interrupts);
     dump_value(dump, "name_stalls", "%llu", (unsigned long long)fuse->coherence.stalls);
     dump_value(dump, "bytes_read", "%llu", (unsigned long long)fuse->bytes_read);
+    dump_value(dump, "pieces_read_ahead", "%llu", (unsigned long long)fuse->pieces_read_ahead);
     dump_value(dump, "bytes_written", "%llu", (unsigned long long)fuse->bytes_written);
     dump_section(dump, "xlator.mount.fuse.itable");
     dump_value(dump, "xlator.mount.fuse.itable.active_size", "%llu",

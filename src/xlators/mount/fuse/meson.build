@@ -57,6 +57,7 @@ xlator_sources += files(
     'pages/held_mtime.c',
     'pages/kept.c',
     'pages/lock_files.c',
+    'pages/long_read.c',
     'pages/lost.c',
     'pages/mode.c',
     'pages/notify.c',

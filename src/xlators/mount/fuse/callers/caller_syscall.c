@@ -16,7 +16,8 @@ enum {
     USER_TIME_FIELD = 12, /* after the name, in /proc/PID/stat */
     ARGUMENTS_READ = 4,
     QUICK_READS_MAX = 3,
-    NOT_READ = -2, /* -1 is a thread outside any call */
+    CALL_BYTES_MAX = 1 << 30, /* Linux shortens calls at twice as much */
+    NOT_READ = -2,            /* -1 is a thread outside any call */
 };
 
 struct caller_state {
@@ -37,6 +38,18 @@ static void caller_read_hop(void *arg)
     caller->text[MAX(bytes, 0)] = '\0';
 }
 
+static long call_parse(const char *text, unsigned long ret_arguments[ARGUMENTS_READ])
+{
+    char *end;
+    const long number = strtol(text, &end, 10);
+
+    if (end == text)
+        return NOT_READ;
+    for (unsigned i = 0; i < ARGUMENTS_READ; i++)
+        ret_arguments[i] = strtoul(end, &end, 16);
+    return number;
+}
+
 /* The caller may not have gone to sleep yet. */
 static long syscall_of(const struct request *req, unsigned long ret_arguments[ARGUMENTS_READ])
 {
@@ -48,13 +61,7 @@ static long syscall_of(const struct request *req, unsigned long ret_arguments[AR
             break;
         env_sleep(ASLEEP_POLL_NS);
     }
-    char *end;
-    long number = strtol(caller.text, &end, 10);
-    if (end == caller.text)
-        return NOT_READ;
-    for (unsigned i = 0; i < ARGUMENTS_READ; i++)
-        ret_arguments[i] = strtoul(end, &end, 16);
-    return number;
+    return call_parse(caller.text, ret_arguments);
 }
 
 /* The CPU time of a thread that runs or waits for a CPU; otherwise -1. */
@@ -175,14 +182,51 @@ static bool only_walks(long number)
 
 /* A pause would cost more than a request on a fast network. A worker of io_uring shows the call
  * during which it was started, but no program counter, which is the last field. */
-bool caller_only_walks(const struct request *req)
+static long syscall_at_once(const struct request *req, unsigned long ret_arguments[ARGUMENTS_READ])
 {
     struct caller_state caller = { .pid = req->in.pid, .file = "syscall", .text = "running" };
 
     for (unsigned i = 0; i < QUICK_READS_MAX && caller.text[0] == 'r'; i++)
         hop(pool_default(), caller_read_hop, &caller);
     const char *last = strrchr(caller.text, ' ');
-    return last && strtoul(last, NULL, 16) != 0 && only_walks(strtol(caller.text, NULL, 10));
+    return last && strtoul(last, NULL, 16) != 0 ? call_parse(caller.text, ret_arguments) : NOT_READ;
+}
+
+bool caller_only_walks(const struct request *req)
+{
+    unsigned long arguments[ARGUMENTS_READ];
+
+    return only_walks(syscall_at_once(req, arguments));
+}
+
+/* A descriptor's position moves only when the call returns. */
+static bool position_read(const struct request *req, unsigned long fd, uint64_t *ret_position)
+{
+    static const char label[] = "pos:";
+    char file[32];
+    struct caller_state caller = { .pid = req->in.pid, .file = file };
+
+    snprintf(file, sizeof(file), "fdinfo/%u", (unsigned)fd);
+    hop(pool_default(), caller_read_hop, &caller);
+    if (strncmp(caller.text, label, strlen(label)) != 0)
+        return false;
+    *ret_position = strtoull(caller.text + strlen(label), NULL, 10);
+    return true;
+}
+
+/* A 32-bit program has other calls under these numbers, none of which reads a file. */
+bool caller_reads_range(const struct request *req, uint64_t *ret_start, uint64_t *ret_end)
+{
+    const struct fuse_read_in *in = request_in(req);
+    unsigned long arguments[ARGUMENTS_READ] = { 0 };
+    const long number = syscall_at_once(req, arguments);
+
+    *ret_start = number == SYS_pread64 ? arguments[3] : in->offset;
+    if (number == SYS_read && arguments[2] > in->size &&
+        !position_read(req, arguments[0], ret_start))
+        return false;
+    *ret_end = *ret_start + MIN(arguments[2], (unsigned long)CALL_BYTES_MAX);
+    return number == SYS_read || number == SYS_pread64;
 }
 
 bool caller_checks_path(const struct request *req)

@@ -23,6 +23,9 @@ bool caller_creates_name(const struct request *req, const char *name);
 bool caller_only_walks(const struct request *req);
 /* Whether the call opens a path or tests access to it. Linux repeats those once after ESTALE. */
 bool caller_checks_path(const struct request *req);
+/* Whether the call is read or pread, and then the file's bytes that it asks for. false if that
+ * cannot be told at once. */
+bool caller_reads_range(const struct request *req, uint64_t *ret_start, uint64_t *ret_end);
 /* The file's group in the host's IDs, as the caller's mount maps it. That is known if the call's
  * first argument is a descriptor of the file; otherwise the result is stat->gid. */
 uint32_t caller_mapped_group(const struct request *req, const struct iatt *stat);

@@ -20,6 +20,7 @@
 #include "xlators/mount/fuse/ops/ops.h"
 #include "xlators/mount/fuse/ops/subjects.h"
 #include "xlators/mount/fuse/pages/filling.h"
+#include "xlators/mount/fuse/pages/long_read.h"
 #include "xlators/mount/fuse/pages/lost.h"
 #include "xlators/mount/fuse/pages/mode.h"
 #include "xlators/mount/fuse/pages/notify.h"
@@ -271,7 +272,7 @@ int read_run(struct request *req)
     if (in->read_flags & FUSE_READ_LOCKOWNER)
         request_owner(req, in->lock_owner);
     pages_read_begin(req, &read);
-    while ((ret = fop_readv(fuse_child(req->fuse), &req->call, &args, &out)) >= 0 &&
+    while ((ret = long_read_run(req, &args, &out)) >= 0 &&
            pages_read_is_outdated(req, &read, out.payload.bytes))
         readv_reply_fini(&out);
     ret = pages_read_end(req, &read, ret < 0 ? ret : (int)MIN(out.payload.bytes, args.size));

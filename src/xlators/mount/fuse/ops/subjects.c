@@ -10,6 +10,7 @@
 #include "xlators/mount/fuse/crash/lock_ranges.h"
 #include "xlators/mount/fuse/host/ledger.h"
 #include "xlators/mount/fuse/ops/lock.h"
+#include "xlators/mount/fuse/pages/long_read.h"
 #include "xlators/mount/fuse/pages/pages.h"
 
 static uint64_t number_at(const struct request *req, uint8_t place)
@@ -90,6 +91,7 @@ void handle_free(struct fuse *fuse, struct handle *handle)
         next = owner->next;
         free(owner);
     }
+    long_reads_drop(handle);
     pthread_mutex_destroy(&handle->mutex);
     pages_open_end(fuse, handle);
     fd_unref(handle->fd);

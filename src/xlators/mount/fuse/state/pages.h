@@ -60,4 +60,7 @@ struct pages_handle {
     _Atomic bool writes_unseen;  /* a writer of a file in passthrough */
     /* See shared_memory.h. */
     transient _Atomic bool is_marked;
+    /* See long_read.h. */
+    transient LIST_HEAD(, long_read) long_reads;
+    transient unsigned skips, skips_left;
 };

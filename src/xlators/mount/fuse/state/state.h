@@ -211,7 +211,7 @@ struct fuse {
     transient LIST_HEAD(, handle) unlocking;
     transient struct caller callers[FUSE_CALLERS_KNOWN]; /* of one chore */
     transient _Atomic uint64_t told[FUSE_TOLD_MAX];      /* see attr_is_told */
-    transient _Atomic uint64_t requests, interrupts, bytes_read, bytes_written;
+    transient _Atomic uint64_t requests, interrupts, bytes_read, bytes_written, pieces_read_ahead;
 };
 
 /* Fibers that the end of the mount waits for. */
