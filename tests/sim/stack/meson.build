@@ -22,6 +22,7 @@ foreach name : ['env_open_files_each', 'env_process_has_thread', 'env_thread_lin
                 'truncations_await', 'shortened_add_reader', 'shortened_await_lower_reads',
                 'watch_note_empty_read', 'watch_raise_size', 'pages_raise_at_lock',
                 'caller_await_progress', 'watch_catch_up', 'size_outdates_read',
+                'watch_may_hide_change',
                 'refilled_pages_await_reads', 'kept_doubt', 'kept_note_truncated',
                 'client_lease_ops', 'fence_announce', 'held_lease_abandon', 'held_lease_unref',
                 'ioctl', 'mount_stat_node', 'shared_memory_lock_begin', 'filling_note_read']

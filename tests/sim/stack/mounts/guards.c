@@ -48,11 +48,17 @@ GUARD(watch_raise_size,
 /* clang-format on */
 
 typeof(size_outdates_read) __real_size_outdates_read, __wrap_size_outdates_read;
+typeof(watch_may_hide_change) __real_watch_may_hide_change, __wrap_watch_may_hide_change;
 typeof(pages_lock_end) __real_pages_lock_end, __wrap_pages_lock_end;
 
 bool __wrap_size_outdates_read(const struct kernel_size *size, uint64_t end, uint64_t given_before)
 {
     return !is_without("size_outdates_read") && __real_size_outdates_read(size, end, given_before);
+}
+
+bool __wrap_watch_may_hide_change(const struct request *req, const struct watch *watch)
+{
+    return !is_without("watch_may_hide_change") && __real_watch_may_hide_change(req, watch);
 }
 
 /* As in release 0.7, a lock drops the pages without waiting for the readers of a shortened file. */

@@ -235,6 +235,26 @@ static void one_writer_run(void)
     take_turns(8);
 }
 
+/* A reply to chmod has the mtime of the other mount's write, and drops no page. With shards, a
+ * write gets the lease back before the mount has checked its pages. */
+static void chmod_run(void)
+{
+    if (chance(4))
+        plugins_enable("shard");
+    begin_sharing(2, READS | STATS);
+    start_background(0, chance(2));
+    for (unsigned turn = 0; turn < TURNS; turn++) {
+        struct user *writer = &users[chance(2)];
+        if (chance(4))
+            (chance(2) ? overwrite : append)(writer);
+        contents_chmod(writer, 0644);
+        contents_check_read(writer, 0, LINUX_FILE_BYTES);
+        contents_publish(writer);
+        sleep_ms(chance(4) ? 0 : chance(2500));
+    }
+    end_sharing();
+}
+
 static void locks_run(void)
 {
     struct user *writer = &users[1];
@@ -331,6 +351,7 @@ const struct scenario mount_crash_scenarios[] = {
 const struct scenario mount_scenarios[] = {
     { "mount-turns", turns_run },
     { "mount-one-writer", one_writer_run },
+    { "mount-chmod", chmod_run },
     { "mount-locks", locks_run },
     { "mount-rotated-log", rotated_log_run },
     { "mount-kept-pages", mount_kept_pages_run },

@@ -115,5 +115,5 @@ bool held_mtime_apply(const struct request *req, struct inode *inode, const stru
     own->mtime_ns = mtime_ns_of(stat);
     if (pages && is_new && !is_set) /* the reply to a SETATTR drops nothing */
         pages->kept.filled_bytes = 0;
-    return false;
+    return pages && watch_may_hide_change(req, &pages->watch);
 }

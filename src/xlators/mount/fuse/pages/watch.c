@@ -547,6 +547,13 @@ void pages_take_over(struct fuse *fuse, struct inode *inode)
     pages_recall(fuse, inode);
 }
 
+/* Until a check has ended, only a GETATTR makes the pages current. After a SETATTR not even the
+ * kernel finds them old, because it has taken the new mtime. */
+bool watch_may_hide_change(const struct request *req, const struct watch *watch)
+{
+    return watch->wanted > 0 && req->in.opcode != FUSE_GETATTR && req->in.opcode != WIRE_STATX;
+}
+
 bool pages_have_readers(const struct fuse *fuse, struct inode *inode)
 {
     return pages_with_readers(fuse, inode) != NULL;

@@ -49,6 +49,8 @@ void watch_catch_up(const struct request *req, const struct handle *handle, stru
 /* The kernel takes a smaller size from the first of several READs to end early. If that one lies
  * beyond the end, the size is too large and the last page supplies zeros, until it is dropped. */
 void watch_note_empty_read(struct fuse *fuse, const struct handle *handle) nowait;
+/* Whether the attributes in the reply must get no timeout. */
+bool watch_may_hide_change(const struct request *req, const struct watch *watch) nowait;
 /* The kernel has filled pages of the file, or has kept them across an open. */
 void watch_note_pages(struct fuse *fuse, const struct handle *handle) nowait;
 /* The next check, which starts now, drops the pages. */
