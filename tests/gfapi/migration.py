@@ -72,7 +72,7 @@ def copy_at(source, speed):
 
 
 def move(test, way, source, target):
-    door = "unix:%s/door" % os.path.dirname(target.control)
+    door = "unix:%s/door" % test.fresh_dir("door")
     test.require(harness.wait_for(lambda: answers(target), LIMIT_S)[0], "the next process waits for it")
     for one in source, target:
         one.ask("migrate-set-capabilities",
