@@ -51,6 +51,10 @@ class Site:
                                        {"group": "virt", "features.shard-block-size": "4MB"})
         test.run(["qemu-img", "create", "-q", "-o", "preallocation=full", "gluster://s1/v/disk",
                   str(BLOCKS * BLOCK_PAGES * PAGE)], env=volumes.environment(), limit=LIMIT_S)
+        # A shard of zeros has no table of checksums, and so no lease.
+        test.run(["qemu-io", "-f", "raw", "gluster://s1/v/disk",
+                  *(f"-cwrite -P 120 {(block + 1) * BLOCK_PAGES * PAGE - PAGE} {PAGE}"
+                    for block in range(BLOCKS))], env=volumes.environment(), limit=LIMIT_S)
         self.disks = {host: (self.pool.mount("v", on=host).dir if test.args.mount else
                              f"gluster://{host.name}/v") + "/disk" for host in self.pool[:2]}
         self.boots = machine.Root(test, machine.DISKS, [], SCRIPT).boots()
@@ -149,7 +153,13 @@ def main(test):
             with test.step(event.__name__.replace("_", " "), 2 * LIMIT_S):
                 event(test, site)
                 test.await_true(site.reads_are_leased, "its reads are leased again", 120)
-        with test.step("the guest notices wrong data in its local replica", LIMIT_S):
+        with test.step("checksums keep a damaged local replica from the guest", LIMIT_S):
+            copy = site.local_brick().dir + "/disk"
+            healing.write(copy, bytes(PAGES * PAGE), 0)
+            site.goes_on()
+            test.await_true(lambda: healing.read(copy)[PAGE:2 * PAGE] != bytes(PAGE), "a repair")
+        with test.step("without them the guest notices it", LIMIT_S):
+            site.gluster("volume", "bitrot", "v", "disable")
             healing.write(site.local_brick().dir + "/disk", bytes(PAGES * PAGE), 0)
             test.await_true(lambda: "0 differs" in site.guest.said(), "it says so")
 
