@@ -137,7 +137,8 @@ def long_direct_reads_are_parallel_and_current(test, pool):
     healing.write(other.dir + "/film", b"")
     fd, position = os.open(volume.dir + "/film", os.O_RDWR | os.O_DIRECT), 0
     with mmap.mmap(-1, 21 * MIB) as memory, open(fd, "r+b", 0) as file:
-        for skew, size in (0, MIB), (0, 3 * MIB), (512, 2 * MIB + 4096), (0, 19 * MIB), (0, 8 * MIB):
+        for skew, size in [(0, MIB), (0, 3 * MIB), (512, 2 * MIB + 4096), (0, 19 * MIB),
+                           (0, 8 * MIB)]:
             film = source.randbytes(28 * MIB + 1000)
             healing.write(other.dir + "/film", film, 0)
             with memoryview(memory)[skew:skew + size] as buffer:

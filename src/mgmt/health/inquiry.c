@@ -19,8 +19,8 @@ enum {
 struct inquiry inquiry_of(struct glusterd *glusterd, const struct config *config,
                           const struct volume *only, unsigned limit_ms)
 {
-    return (struct inquiry){ glusterd, config, only, limit_ms,
-                             env_now_ns() + limit_ms * NS_PER_MS, false };
+    return (struct inquiry){ glusterd, config, only, limit_ms, env_now_ns() + limit_ms * NS_PER_MS,
+                             false };
 }
 
 struct inquiry inquiry_for_metrics(struct glusterd *glusterd, const struct config *config,

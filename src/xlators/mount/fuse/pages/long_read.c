@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Promises: a request gets only data that was read during its own system call.
- * Keeps:    for each handle and thread, the pieces that are still to be fetched, under its mutex. */
+ * Keeps:    for each handle and thread, the pieces still to be fetched, under its mutex. */
 #include "xlators/mount/fuse/pages/long_read.h"
 
 #include <stdlib.h>
