@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Each kind of compound request and batches of writes are used by a real mount on real bricks."""
 import concurrent.futures
+import ctypes
 import glob
 import mmap
 import os
@@ -155,11 +156,34 @@ def long_direct_reads_are_parallel_and_current(test, pool):
     volume.stop()
 
 
+def a_read_that_ends_at_a_bad_address_leaves_no_old_data(test, pool):
+    volume = healing.Replicas(pool, "fault", "replica 3")
+    other, libc = pool.mount("fault"), ctypes.CDLL(None)
+    healing.write(other.dir + "/film", bytes(4 * MIB))
+    fd, writer = (os.open(one.dir + "/film", os.O_RDWR | os.O_DIRECT) for one in (volume, other))
+    with mmap.mmap(-1, 4 * MIB) as memory:
+        start = ctypes.addressof(ctypes.c_char.from_buffer(memory))
+        test.equal(libc.mprotect(ctypes.c_void_p(start + MIB), 3 * MIB, 0), 0, "mprotect")
+        for number in range(1, 9):
+            count = libc.pread(fd, ctypes.c_void_p(start), 4 * MIB, 0)
+            test.equal(count, MIB, "the read ends at the bad address")
+            os.pwrite(writer, bytes([number]) * 4096, MIB)
+            with mmap.mmap(-1, MIB) as rest:
+                os.preadv(fd, [rest], MIB)
+                test.equal(rest[0], number, "the next read shows the other mount's write")
+    os.close(fd)
+    os.close(writer)
+    other.umount()
+    volume.stop()
+
+
 def main(test):
     pool = cluster.Cluster(test)
     for case in (small_files_take_their_locks_along, a_new_block_is_created_locked,
                  small_writes_share_requests, extending_direct_writes_go_in_runs,
-                 long_direct_reads_are_parallel_and_current, a_full_brick_fails_only_its_share):
+                 long_direct_reads_are_parallel_and_current,
+                 a_read_that_ends_at_a_bad_address_leaves_no_old_data,
+                 a_full_brick_fails_only_its_share):
         with test.step(case.__name__.replace("_", " "), 600):
             case(test, pool)
 

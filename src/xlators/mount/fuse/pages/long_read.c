@@ -8,7 +8,7 @@
 
 #include "xlators/mount/fuse/callers/caller_syscall.h"
 
-#define NEXT_PIECE_NS (100 * NS_PER_MS) /* later, Linux may have ended the call with EFAULT */
+#define NEXT_PIECE_NS (100 * NS_PER_MS) /* then the pieces are freed */
 
 enum {
     PIECES_MAX = 16,
@@ -27,6 +27,7 @@ struct long_read {
     LIST_ENTRY(long_read) link;
     uint32_t thread;
     unsigned next, count;
+    uint64_t call_start; /* the offset at which the system call began */
     uint64_t until_ns;
     struct piece pieces[PIECES_MAX];
 };
@@ -77,6 +78,14 @@ void long_reads_drop(struct handle *handle)
     }
 }
 
+/* Linux ends a call early at a bad address, and tells us nothing. The next call starts later. */
+static bool is_same_call(const struct request *req, const struct long_read *read)
+{
+    uint64_t start, end;
+
+    return caller_reads_range(req, &start, &end) && start == read->call_start;
+}
+
 static bool answer_from_kept(const struct request *req, struct handle *handle,
                              const struct readv_args *args, struct readv_reply *out)
 {
@@ -86,7 +95,8 @@ static bool answer_from_kept(const struct request *req, struct handle *handle,
         return false;
     assert(read->next < read->count);
     struct piece *piece = &read->pieces[read->next++];
-    if (!piece->is_whole || piece->args.offset != args->offset || piece->args.size != args->size)
+    if (!piece->is_whole || piece->args.offset != args->offset || piece->args.size != args->size ||
+        !is_same_call(req, read))
         return false;
     *out = piece->out;
     piece->out = (struct readv_reply){};
@@ -119,15 +129,15 @@ static void look_note(struct handle *handle, bool has_found)
 /* How much the caller's system call reads after this request. A piece has a limited number of
  * pages, so the first of an unaligned buffer is shorter. */
 static uint64_t bytes_after(const struct request *req, struct handle *handle,
-                            const struct readv_args *args)
+                            const struct readv_args *args, uint64_t *ret_start)
 {
     const uint64_t next = args->offset + args->size;
-    uint64_t start, end;
+    uint64_t end;
 
     if (args->size + (unsigned)getpagesize() <= FUSE_REQUEST_BYTES_MAX || !is_look_due(handle))
         return 0;
-    const bool is_long = caller_reads_range(req, &start, &end) && start <= args->offset &&
-                         next <= end && end - start > args->size;
+    const bool is_long = caller_reads_range(req, ret_start, &end) && *ret_start <= args->offset &&
+                         next <= end && end - *ret_start > args->size;
     look_note(handle, is_long);
     return is_long ? end - next : 0;
 }
@@ -166,14 +176,16 @@ int long_read_run(struct request *req, const struct readv_args *args, struct rea
     const bool is_serial = handle->pages.is_direct && request_reads_directly(req) &&
                            (in->read_flags & FUSE_READ_LOCKOWNER);
     struct fgroup group;
+    uint64_t call_start = 0;
 
     if (is_serial && answer_from_kept(req, handle, args, out))
         return (int)args->size;
-    const uint64_t bytes = is_serial ? bytes_after(req, handle, args) : 0;
+    const uint64_t bytes = is_serial ? bytes_after(req, handle, args, &call_start) : 0;
     AUTO(long_read) read = bytes > 0 ? calloc(1, sizeof(*read)) : NULL;
     if (!read)
         return fop_readv(fuse_child(req->fuse), &req->call, args, out);
     read->thread = req->in.pid;
+    read->call_start = call_start;
     fgroup_init(&group, 0);
     pieces_start(read, &group, req, args, bytes);
     const int ret = fop_readv(fuse_child(req->fuse), &req->call, args, out);
