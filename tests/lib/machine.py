@@ -75,6 +75,7 @@ class Root:
         for name in programs:
             self.add_program(shutil.which(name))
         os.mkdir(self.dir + "/etc")
+        shutil.copy("/etc/ld.so.cache", self.dir + "/etc")  # for libraries outside /lib
         harness.write_text(self.dir + "/etc/passwd", "root:x:0:0::/:/bin/sh\n")
         harness.write_text(self.dir + "/etc/group", "root:x:0:\n")
         harness.write_text(self.dir + "/init", INIT % script)
