@@ -16,6 +16,13 @@ import harness
 import moving
 import power
 
+# Its table of mounts fits into one buffer of stdio.
+IN_A_SMALL_ROOT = """cd "$1"; mount --bind / root; mount -t proc proc root/proc
+mount --bind /dev root/dev; mount -t tmpfs -o size=1m run root/run; mount --bind "$2" root/media
+mount --bind /etc/hosts root/etc/hosts
+chroot root /media/glusterfs -s s1 --volfile-id=v -l /run/log -p /run/pid /mnt
+touch root/mnt/armed; cat root/run/pid; umount -i root/mnt"""
+
 
 def syncfs_waits(test, clinic, mount):
     (mount.dir / "file").write_text("data")
@@ -69,6 +76,16 @@ def a_mount_that_has_left_its_path_syncs_by_the_clock(test, clinic):
     clinic.see("SYNC_NOT_PASSED", "healthy", text=f"pid {mount.processes()[0]} on")
     os.close(fd)
     test.await_true(lambda: not mount.processes(), "the process ends")
+    clinic.delete("v")
+
+
+def an_unmount_ends_the_process_on_a_host_with_few_mounts(test, clinic):
+    clinic.create("v", "distribute 1")
+    home, program = test.fresh_dir("small"), harness.program_path("ours", "glusterfs")
+    os.mkdir(home + "/root")
+    pid = test.run(["unshare", "--mount", "sh", "-ec", IN_A_SMALL_ROOT, "sh", home,
+                    os.path.dirname(os.path.realpath(program))]).text
+    test.await_true(lambda: not os.path.exists(f"/proc/{int(pid)}/exe"), "the process ends")
     clinic.delete("v")
 
 
@@ -128,6 +145,7 @@ def a_stopped_mount_does_not_block_sync(test, clinic):
 def main(test):
     clinics.Clinic(test).run_cases([each_process_of_a_mount_is_reached,
                                     a_mount_that_has_left_its_path_syncs_by_the_clock,
+                                    an_unmount_ends_the_process_on_a_host_with_few_mounts,
                                     an_unmount_ends_a_running_arming,
                                     a_stopped_mount_does_not_block_sync])
 

@@ -34,6 +34,7 @@ static bool is_mounted(void)
     size_t size = 0;
     unsigned major, minor;
 
+    fflush(watch.mounts); /* or a short table would come from the buffer again */
     rewind(watch.mounts);
     while (getline(&line, &size, watch.mounts) > 0)
         if (sscanf(line, "%*d %*d %u:%u", &major, &minor) == 2 &&
