@@ -102,6 +102,15 @@ def a_listing_of_several_pages_leaves_the_kernel_nothing_to_ask(test, volume):
                FILES, "find needs no lookups")
 
 
+def a_listing_of_new_files_brings_their_acls(test, volume):
+    mount = volume.mount()
+    (mount.path / "d").mkdir()
+    for number in range(FILES):
+        os.mknod(mount.path / "d" / str(number))
+    check_cost(test, requests, mount, lambda: test.run(["ls", "-l", mount.dir + "/d"]), FEW,
+               "ls -l on the mount that has made them")
+
+
 def the_kernel_caches_only_names_that_are_missed_often(test, volume):
     """A cached one would hold up another mount that creates it at the same time as this one."""
     mount = volume.mount()
@@ -291,6 +300,7 @@ support.main([
     cached_reads_need_no_request,
     a_listing_answers_the_stats_that_follow,
     a_listing_of_several_pages_leaves_the_kernel_nothing_to_ask,
+    a_listing_of_new_files_brings_their_acls,
     the_kernel_caches_only_names_that_are_missed_often,
     a_direct_read_of_a_locked_file_is_one_request,
     libgfapi_without_caches_needs_no_check_for_each_read,

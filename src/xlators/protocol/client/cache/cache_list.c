@@ -147,18 +147,21 @@ int cache_fetch_page(struct cache_request *req, struct inode *dir, struct readdi
     return ret < 0 ? ret : count;
 }
 
+/* A directory that this client has made is complete without a listing, but its files' ACLs are not
+ * known. */
 static bool is_listing_wanted(const struct cache_request *req, const struct readdirp_args *in,
                               uint64_t *ret_keys, uint32_t *ret_bytes)
 {
     struct cache *cache = req->cache;
 
     HOLD(&cache->mutex);
-    const struct cache_node *dir = cache_node_find(&cache->store, &in->fd->inode->gfid);
+    struct cache_node *dir = cache_node_find(&cache->store, &in->fd->inode->gfid);
     *ret_bytes = cache->policy.listing_bytes;
     return req->generation && cache->policy.metadata_age_ns &&
            cache_keys_of_locked(cache, in->xdata, ret_keys) &&
            !(dir && dir->has_names_lease && dir->scan_ns &&
-             req->now_ns < dir->scan_ns + cache->policy.metadata_age_ns);
+             req->now_ns < dir->scan_ns + cache->policy.metadata_age_ns &&
+             cache_item_find(&cache->store, dir, KIND_ENTRY, 0));
 }
 
 /* Replicas may list in different orders, so only a whole listing confirms a page of another. */
