@@ -122,7 +122,8 @@ def extending_direct_writes_go_in_runs(test, pool):
             fd = os.open(volume.dir + "/film", os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_DIRECT)
             test.equal(os.write(fd, aligned), len(film), "bytes written")
             os.close(fd)
-    test.check(brick_counter(test, volume, "joined_writes") > 0, "writes have joined a run")
+    # Only a write that arrives while the disk is busy can join.
+    test.timed(brick_counter(test, volume, "joined_writes") > 0, "writes have joined a run")
     os.unlink(disk.dir + "/filler")
     volume.command("heal")
     volume.check_healed()
