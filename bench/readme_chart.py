@@ -57,8 +57,8 @@ def of_tasks(heading: str, column_prefix: str, page: str) -> Speeds:
 def chart(page: str) -> str:
     release = re.findall(r"All figures are of release ([\d.]+)", page)[0]
     rows = {
-        "Write a large file, at 1 Gbit/s": on_links("a client writes", page),
-        "Read a large file, at 1 Gbit/s": on_links("a client reads", page),
+        "Write a large file, at 400 Mbit/s": on_links("a client writes", page),
+        "Read a large file, at 400 Mbit/s": on_links("a client reads", page),
         "Read while one server's link is slow": on_links("reading with one slow server", page),
         "Sync a write while a copy fills the link": on_links("ms for a commit beside a stream",
                                                              page),
