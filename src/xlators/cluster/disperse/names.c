@@ -248,6 +248,22 @@ static bool has_last_name(const struct disperse_burst *burst, struct heal *objec
            (S_ISDIR(stat->mode) || stat->nlink == 1) && heal_named_on(object) == BRICK_BIT(brick);
 }
 
+/* Whether a brick lacks the inode although it has a later version of the directory than `brick`.
+ * It need not be current: a power cut may have taken only the version's last rise. */
+static int later_brick_lacks(const struct disperse_burst *burst, const struct heal *object,
+                             unsigned brick)
+{
+    struct survey survey;
+    const int ret = burst_survey(burst, &survey);
+
+    if (ret < 0 || survey.known != burst->disperse->cluster.all)
+        return ret ?: -ENOTCONN;
+    for_each_brick(i, survey.known & ~object->present)
+        if (survey.of[i].version[PART_CONTENTS] > survey.of[brick].version[PART_CONTENTS])
+            return 1;
+    return 0;
+}
+
 /* Returns 1, and changes nothing, if it is the inode's last name. The names of a chain of renames
  * can be decided by different bricks, so that an inode loses both its old and its new one.
  * -ENOTCONN: a brick that is away may have another, and would miss that this one stays. */
@@ -263,9 +279,12 @@ static int drop_unless_last(const struct repair *repair, struct heal *entry, con
     ret = heal_lock_placement(entry, name, &lock);
     if (ret < 0)
         return ret;
-    if (!has_last_name(repair->burst, object, brick))
-        return heal_remove_name(&lock, brick, entry->inode, name);
-    return repair->burst->view.members == repair->burst->disperse->cluster.all ? 1 : -ENOTCONN;
+    if (has_last_name(repair->burst, object, brick)) {
+        ret = later_brick_lacks(repair->burst, object, brick);
+        if (ret <= 0)
+            return ret ?: 1;
+    }
+    return heal_remove_name(&lock, brick, entry->inode, name);
 }
 
 /* The other bricks take the name over from this one, which may be stale. */

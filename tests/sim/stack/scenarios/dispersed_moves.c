@@ -411,6 +411,29 @@ static void a_replaced_directory_keeps_its_name_whatever_the_clocks_say(void)
     spots_verify();
 }
 
+/* The first brick parks the file, and the second loses its removal. The third has deleted it, but
+ * a power cut takes the last rise of its directory's version. */
+static void a_removed_file_is_not_taken_for_one_that_has_lost_its_name(void)
+{
+    begin((struct shape){ 1, 3, 0, 1 });
+    make_file(ROOT, NAME_A, 0);
+    sleep_ms(3000);
+    crash_brick(0);
+    must(name_remove(&first, ROOT, NAME_A), "remove");
+    fault_crash(admin_server(1), true);
+    boot_brick(0);
+    sleep_ms(15000);
+    directory_sync(&first, ROOT); /* it may report the loss */
+    make_file(ROOT, NAME_A, 0);
+    must(name_remove(&first, ROOT, NAME_A), "remove");
+    must(directory_sync(&first, ROOT), "sync a directory");
+    fault_crash(admin_server(2), true);
+    sleep_ms(3000);
+    boot_brick(1);
+    boot_brick(2);
+    run_verify();
+}
+
 const struct scenario dispersed_move_scenarios[] = {
     { "moved-file", a_moved_file_keeps_a_name_after_a_power_cut },
     { "moved-file-rmdir", also_if_its_old_directory_was_removed },
@@ -424,5 +447,6 @@ const struct scenario dispersed_move_scenarios[] = {
     { "file-moves-in-outages", also_files_in_such_outages },
     { "rotation-decided-apart", also_if_other_bricks_decide_each_name },
     { "replaced-with-wrong-clocks", a_replaced_directory_keeps_its_name_whatever_the_clocks_say },
+    { "removed-and-parked", a_removed_file_is_not_taken_for_one_that_has_lost_its_name },
     { 0 },
 };
