@@ -266,13 +266,13 @@ static int run_create(struct txn *txn, const struct create_args *in, struct crea
 }
 
 /* A healthy directory pays nothing for this. */
-static void note_removal(const struct txn *txn, struct inode *parent, const char *name)
+static int note_removal(const struct txn *txn, struct inode *parent, const char *name)
 {
     if (bricks_count(txn->view.members) < 2 ||
         (txn->view.members == txn->rep->cluster.all && !awaits_healing(txn, parent)))
-        return;
+        return 0;
     const struct cluster_view view = internal_view(txn);
-    stale_links_note_removal(&view, parent, name);
+    return stale_links_note_removal(&view, parent, name);
 }
 
 /* The same for the data of a shard's new block, which also gets its length. */
@@ -315,7 +315,8 @@ static int run_entry(struct txn *txn, const struct entries *entries, enum fop op
     if (ret == 0 && txn->victim)
         ret = align_victim(txn);
     else if (ret == 0 && (op == FOP_UNLINK || op == FOP_RENAME))
-        note_removal(txn, entries->parent[entries->count - 1], entries->name[entries->count - 1]);
+        ret = note_removal(txn, entries->parent[entries->count - 1],
+                           entries->name[entries->count - 1]);
     if (ret == 0)
         ret = op == FOP_CREATE                     ? run_create(txn, args, reply)
               : op == FOP_MKNOD                    ? run_mknod(txn, args, reply)

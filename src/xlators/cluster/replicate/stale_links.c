@@ -7,11 +7,26 @@
 #include "fop/keys.h"
 #include "xlators/cluster/replicate/operations.h"
 
-void stale_links_note_removal(const struct cluster_view *view, struct inode *parent,
-                              const char *name)
+/* The further link may also be one that a majority has made, and `losing` has missed. */
+static bool would_delete_last_source(const struct cluster_view *view, const struct fanout *fan,
+                                     brick_set losing, brick_set keeping)
 {
-    const struct lookup_args in = { .parent = parent, .name = name };
-    AUTO(fanout) fan = view_fanout(view, view->members, FOP_LOOKUP, &in);
+    const struct cluster *cluster = view->cluster;
+    const brick_set others = keeping | (cluster->all & ~view->members);
+    struct marks marks;
+
+    marks_from_replies(replicate_of(view->cluster), fan, &marks);
+    const brick_set stale = marks_blamed(&marks, MARK_DATA) | marks_demoted(&marks, MARK_DATA);
+    return 2 * bricks_count(others) > cluster->count && !(others & cluster->data_bricks & ~stale) &&
+           (losing & cluster->data_bricks & ~stale);
+}
+
+int stale_links_note_removal(const struct cluster_view *view, struct inode *parent,
+                             const char *name)
+{
+    AUTO(dict) xdata = marks_request(replicate_of(view->cluster), NULL);
+    const struct lookup_args in = { .parent = parent, .name = name, .xdata = xdata };
+    AUTO(fanout) fan = xdata ? view_fanout(view, view->members, FOP_LOOKUP, &in) : NULL;
     brick_set losing = 0;
 
     for_each_brick(i, legs_succeeded(fan)) {
@@ -20,7 +35,14 @@ void stale_links_note_removal(const struct cluster_view *view, struct inode *par
     }
     const brick_set keeping = losing ? names_same_file(fan, bricks_first(losing)) & ~losing : 0;
     if (!keeping)
-        return;
+        return fan ? 0 : -ENOMEM;
+    if (would_delete_last_source(view, fan, losing, keeping)) {
+        log_warn(view->cluster->xl, 0,
+                 "'%s' cannot be removed until it is healed: only its stale copies have its other "
+                 "name",
+                 name);
+        return -EBUSY;
+    }
 
     const gfid_t *gfid = &fan->leg[bricks_first(keeping)].reply.lookup.stat.gfid;
     const uint32_t value = htobe32(losing);
@@ -29,6 +51,7 @@ void stale_links_note_removal(const struct cluster_view *view, struct inode *par
     if (inode && xattrs && dict_set_bytes(xattrs, REMOVED_FROM_XATTR, &value, sizeof(value)) == 0)
         fanout_free(view_fanout(view, keeping, FOP_SETXATTR,
                                 &(struct setxattr_args){ .inode = inode, .dict = xattrs }));
+    return 0;
 }
 
 brick_set stale_links_removed_from(const struct dict *xattrs)

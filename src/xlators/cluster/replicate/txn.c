@@ -327,13 +327,14 @@ static struct fanout *dispatch(struct txn *txn, brick_set judges, enum fop op, c
 }
 
 /* Every judge has applied the operation, but the quorum needs a stale brick that refused it. The
- * change cannot be taken back, and that brick is no source anyway: it only has to record that. */
+ * change cannot be taken back, and that brick is no source anyway: it only has to record that.
+ * Not so for a link: a quorum without it would delete the file together with its other name. */
 static int excuse_stale(struct txn *txn, const struct fanout *fan, brick_set judges, enum fop op,
                         brick_set *ret_survivors)
 {
     const brick_set excused = refusing_of(txn, fan, op) & ~legs_failed_with(fan, -EBADFD);
 
-    if ((judges & ~txn->applied) || !(judges & txn->view.essential) || !excused ||
+    if (op == FOP_LINK || (judges & ~txn->applied) || !(judges & txn->view.essential) || !excused ||
         !is_viable(txn, txn->applied | excused))
         return -1;
     const int result = fan->leg[bricks_first(judges)].ret;
@@ -362,15 +363,19 @@ static bool needs_spare(const struct txn *txn, const struct fanout *fan, brick_s
 }
 
 /* A LINK locks only its new name, so the removal of the file's last name can overtake it on some
- * bricks. Those that lack the file because they are behind are blamed for it. */
+ * bricks. Those that lack the file because they are behind are blamed for it, and need it first
+ * only if the others are no quorum. */
 static bool is_contested(const struct txn *txn, const struct fanout *fan, enum fop op,
                          const void *args)
 {
     const brick_set lacking = legs_absent(fan);
     struct marks marks;
 
-    if (op != FOP_LINK || !txn->may_retract || !txn->applied || !lacking ||
-        (txn->applied | lacking) != txn->view.members || (lacking & txn->rep->cluster.unfilled))
+    if (op != FOP_LINK || !txn->may_retract || !txn->applied || !lacking)
+        return false;
+    if (!is_viable(txn, txn->applied) && is_viable(txn, txn->applied | lacking))
+        return true;
+    if ((txn->applied | lacking) != txn->view.members || (lacking & txn->rep->cluster.unfilled))
         return false;
     return marks_add(&claim_burst(&txn->claim[0])->view, txn->applied,
                      ((const struct link_args *)args)->inode, &(struct mark_delta){ 0 },

@@ -537,6 +537,46 @@ static void a_deleted_symlink_or_fifo_leaves_nothing_to_heal(void)
         wrong("unavailable: heal does not end");
 }
 
+static int refuse_first_bricks_link(struct xlator *xl, struct call *call, enum fop op,
+                                    const void *args, void *reply)
+{
+    return op == FOP_LINK && sim_self() == admin_server(0)
+               ? -ENOSPC
+               : request_serve(xl, call, op, args, reply);
+}
+
+/* The first brick misses a link, and the third lacks the file. The second then fails, so that the
+ * first has the only copy of a write when the file's other name is removed. */
+static void a_link_that_a_brick_has_missed_keeps_the_files_data(void)
+{
+    begin_without_heal(replica_3);
+    const unsigned dir = make_directory(ROOT);
+    crash_brick(2);
+    const unsigned file = make_file(ROOT, NAME_A, 0);
+    make_file(dir, NAME_C, 0);
+    sleep_ms(3000);
+    crash_brick(0);
+    boot_brick(2);
+    make_file(dir, NAME_D, 0);
+    sleep_ms(3000);
+    boot_brick(0);
+    request_hook = refuse_first_bricks_link;
+    name_link(&first, file, dir, NAME_B);
+    request_hook = NULL;
+    crash_brick(1);
+    name_lookup(&second, ROOT, NAME_A);
+    struct file *open = file_open(&second, file);
+    if (open) {
+        write_and_sync(open);
+        file_close(open);
+    }
+    name_remove(&first, ROOT, NAME_A);
+    sleep_ms(3000);
+    boot_brick(1);
+    server_boot(HEALER);
+    run_verify();
+}
+
 const struct scenario name_scenarios[] = {
     { "failed-rmdir", a_failed_rmdir_removes_nothing },
     { "rename-power-cut", renamed_files_survive_a_power_cut },
@@ -554,6 +594,7 @@ const struct scenario name_scenarios[] = {
     { "rename-over-removed", a_rename_does_not_mind_that_its_target_is_removed },
     { "rename-turned-back", a_rename_that_is_turned_back_restores_its_target },
     { "hollow-file", a_file_that_no_filled_data_brick_has_is_dropped },
+    { "missed-link", a_link_that_a_brick_has_missed_keeps_the_files_data },
     { "restored-from-arbiter", a_file_that_is_restored_from_the_arbiter_does_not_split },
     { "rename-from-removed", a_repeated_rename_is_recognized_without_its_old_directory },
     { "staging-retry", the_staging_directory_goes_after_a_retry },
