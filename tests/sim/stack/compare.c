@@ -180,7 +180,8 @@ static bool compare_copies(const struct set *set, const char *path)
                  (first.stat.st_size != other.stat.st_size ||
                   (first.hash != other.hash && !set->fragments)))
             what = first.stat.st_size != other.stat.st_size ? "size" : "data";
-        else if (i < set->data_count && !first.is_link && first.space_hash != other.space_hash)
+        else if (i < set->data_count && !first.is_link && first.space_hash != other.space_hash &&
+                 !(set->fragments && history_may_lack_reservation()))
             what = "allocation";
         if (what)
             wrong("replicas differ: the %s of %s/ on hosts %u and %u (%lld and %lld bytes)", what,

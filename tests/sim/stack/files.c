@@ -191,8 +191,10 @@ int file_reserve(struct file *file, unsigned cell)
     const struct fallocate_args args = { .fd = file->fd,
                                          .offset = cell * cell_distance,
                                          .size = MIN(cell_distance, SPACE_BYTES) };
+    history_note_reservation();
     const int ret = file_run(file, FOP_FALLOCATE, &args);
 
+    history_note_reservation();
     app_tell(file->app, ret, "reserve cell %u of #%u", cell, file->object);
     if (ret < 0)
         writes_end(file, ret);

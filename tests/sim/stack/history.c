@@ -9,10 +9,13 @@
  * vouches for the value only if it follows at once. */
 #define AT_ONCE_NS (100 * NS_PER_MS)
 
+#define BURST_END_NS (2 * NS_PER_S) /* by then an idle burst has synced */
+
 static uint64_t ticks;
 static unsigned power_losses;
 static int losses_expected;
-static uint64_t power_loss_ns;
+static uint64_t power_loss_ns, reservation_ns;
+static bool may_lack_reservation;
 
 uint64_t history_now(void)
 {
@@ -23,6 +26,17 @@ void history_note_power_loss(void)
 {
     power_losses++;
     power_loss_ns = env_now_ns();
+    may_lack_reservation |= reservation_ns && power_loss_ns < reservation_ns + BURST_END_NS;
+}
+
+void history_note_reservation(void)
+{
+    reservation_ns = env_now_ns();
+}
+
+bool history_may_lack_reservation(void)
+{
+    return may_lack_reservation;
 }
 
 bool history_has_power_loss(void)

@@ -54,6 +54,9 @@ struct update {
 uint64_t history_now(void);
 void history_note_power_loss(void);
 bool history_has_power_loss(void);
+void history_note_reservation(void);
+/* Whether power was lost so near an fallocate that some disks may have it and others not. */
+bool history_may_lack_reservation(void);
 /* Brackets a time in which a server may lose power at any moment. */
 void history_expect_power_loss(bool is_expected);
 

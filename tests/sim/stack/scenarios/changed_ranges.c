@@ -207,6 +207,7 @@ static void a_clean_restart_keeps_the_record(void)
 
 static void a_burst_that_never_ends_keeps_a_short_record(void)
 {
+    volumes_get_checksums = false; /* those in doubt after the cut would be settled and counted */
     image_begin(either_shape(), SIZE);
     for (unsigned i = 0; i < 100; i++) {
         image_write((uint64_t)i * 4 * PAGE, 4 * PAGE);
