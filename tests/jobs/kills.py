@@ -530,8 +530,10 @@ def check_all_were_killed(test):
         r'(?:struct job_(?:type|report)(?: \w+ = |\))\{\s*(?:\.name = )?|#define \w+_JOB )"(.*?)"',
         re.sub(r"(?m)^ \* .*", "", path.read_text()))}     # without examples in comments
     test.equal(kinds ^ coded, set(), "kinds that differ between the guide and the code")
-    # health/maintenance.py and du_scale.py interrupt these.
-    test.equal(kinds - KILLED, {"restart", "du"}, "kinds that were not killed")
+    # health/maintenance.py, du_scale.py and snapshot/restore_path.py interrupt the first three. The
+    # last changes nothing.
+    test.equal(kinds - KILLED, {"restart", "du", "snapshot-restore", "snapshot-diff"},
+               "kinds that were not killed")
 
 
 def main(test):
