@@ -58,16 +58,20 @@ def check_redundancy(test, report, row):
 
 
 def df_error(site, volume, row):
-    """It promises no more than the disks have, and at least what the smallest one has."""
+    """It promises no more than the disks have, and at least what the smallest one has. The volume's
+    trash counts as free."""
     names = [brick["name"] for one in row["sets"] for brick in one["bricks"]
              if brick["role"] == "data"]
     usages = [shutil.disk_usage(disk.dir) for disk in site.disks
               if any(name.startswith(disk.name + "/") for name in names)]
+    trash = sum(one.get("trash") or 0 for disk in placing.state(site.here)["disks"] if disk["space"]
+                for one in disk["space"]["volumes"] if one["volume"] == volume.name)
+    free = (sum(usage.free for usage in usages) + trash) / volume.overhead
     shown = shutil.disk_usage(volume.mount.dir)
     is_true = (0.6 * min(usage.total for usage in usages) <= shown.total
                <= sum(usage.total for usage in usages) / volume.overhead + MIB
-               and shown.free <= sum(usage.free for usage in usages) / volume.overhead + 3 * MIB)
-    return None if is_true else f"{shown} on {usages}"
+               and shown.free <= free + 3 * MIB)
+    return None if is_true else f"{shown} on {usages}, with {trash} bytes of trash"
 
 
 def unexplained(site, state=None):

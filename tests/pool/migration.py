@@ -12,6 +12,7 @@ import threading
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 import cluster  # noqa: E402
 import harness  # noqa: E402
+import healing  # noqa: E402
 import pools  # noqa: E402
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
@@ -49,7 +50,9 @@ def await_healed(test, server, volume, writer):
     def is_healed():
         server.try_gluster("volume", "heal", "v")
         return writer.count > before + 2 and all(
-            writer.is_in(brick.dir, range(writer.count)) for brick in volume.bricks)
+            writer.is_in(brick.dir, range(writer.count))
+            and not any(map(any, healing.xattrs_of(brick.dir, "trusted.afr.v-client").values()))
+            for brick in volume.bricks)
 
     def client_uses_all_bricks():
         path = writer.dir + "/.meta/graphs/active/v-replicate-0/private"

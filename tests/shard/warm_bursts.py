@@ -44,12 +44,16 @@ class Guest:
         """A small file's burst, which begins later, shows when ordinary ones would have ended."""
         self.page[:] = os.urandom(PAGE)
 
+        def is_marked(path):
+            return any(healing.xattrs_of(path, "trusted.afr.dirty")["trusted.afr.dirty"])
+
         def stays_marked():
             self.write()
-            healing.write(self.root + "/small", b"x")
-            self.site.await_true(lambda: not any(
-                any(healing.xattrs_of(brick.dir + name, "trusted.afr.dirty")["trusted.afr.dirty"])
-                for brick in self.bricks for name in ("", "/small", "/.shard")), "bursts end")
+            for _ in range(2):      # the blocks' syncs can take longer than the first
+                healing.write(self.root + "/small", b"x")
+                self.site.await_true(lambda: not any(
+                    is_marked(brick.dir + name) for brick in self.bricks
+                    for name in ("", "/small", "/.shard")), "bursts end")
             return self.is_warm()
 
         self.test.await_true(stays_marked, "the blocks are warm", LIMIT_S)

@@ -17,7 +17,11 @@ ASK_AGAIN_S = 5
 
 
 def private_state(mount):
-    return healing.read(mount.dir + "/.meta/graphs/active/v-replicate-0/private").replace(b" ", b"")
+    """Empty while the client has no quorum, because it cannot look up the root then."""
+    path = mount.dir + "/.meta/graphs/active/v-replicate-0/private"
+    with contextlib.suppress(OSError):
+        return healing.read(path).replace(b" ", b"")
+    return b""
 
 
 def is_omitted(mount):
