@@ -13,6 +13,7 @@
 enum {
     COMPARED_BLOCKS = 256,
     STEP_SPANS = 16,
+    SECTOR_BYTES = 512,
 };
 
 /* The bytes begin with a block, and with a span if they are not covered. They end with one too, or
@@ -308,6 +309,19 @@ static int key_repeat(const struct readv_args *in, struct readv_reply *out, int 
     return out->xdata && dict_set_int(out->xdata, BITROT_AS_STORED_KEY, 1) == 0 ? ret : -ENOMEM;
 }
 
+/* A verified read has whole blocks, so the disk would not see that the caller's is misaligned. QEMU
+ * finds the alignment by that error. */
+static bool disk_refuses(struct xlator *xl, struct call *call, const struct readv_args *in)
+{
+    struct readv_reply out = { 0 };
+
+    if (!((in->flags ?: in->fd->flags) & O_DIRECT) || (in->offset | in->size) % SECTOR_BYTES == 0)
+        return false;
+    const int ret = fop_readv(first_child(xl), call, in, &out);
+    readv_reply_fini(&out);
+    return ret == -EINVAL;
+}
+
 int bitrot_readv(struct xlator *xl, struct call *call, const struct readv_args *in,
                  struct readv_reply *out)
 {
@@ -316,6 +330,8 @@ int bitrot_readv(struct xlator *xl, struct call *call, const struct readv_args *
 
     if (in->size == 0 || in->offset > INT64_MAX || !file.inode)
         return fop_readv(first_child(xl), call, in, out);
+    if (disk_refuses(xl, call, in))
+        return -EINVAL;
     bounded.size = MIN(in->size, (uint32_t)PAYLOAD_BYTES_MAX);
     int ret = matching_read(&file, call, &bounded, out);
     if (ret == -ENOENT && !file.is_locked)
