@@ -69,7 +69,9 @@ def main(test):
             restart()
             floor, ours = cost(work, bare.dir, bare), cost(work, volume.dir, disk)
             print(f"# {name}: {ours} requests, XFS {floor}")
-            test.check(ours <= TIMES_XFS * floor, f"{ours} requests against XFS's {floor}")
+            # Bursts sync as they end, so a slower run of creations writes the journal more often.
+            check = test.timed if name == "create" else test.check
+            check(ours <= TIMES_XFS * floor, f"{ours} requests against XFS's {floor}")
 
 
 if __name__ == "__main__":
