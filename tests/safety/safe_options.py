@@ -97,7 +97,8 @@ def is_glusterfs_admitted(test, clinic, volume):
     point = test.fresh_dir("genuine")
     test.run([cluster.program("genuine", "glusterfs"), "-s", "s1", "--volfile-id", volume, point],
              ok=None)
-    is_admitted = harness.is_mount_point(point) and writes(clinic.pool.client, point + "/f", "x")
+    # A refused client unmounts by itself, and the write may then reach the bare directory.
+    is_admitted = writes(clinic.pool.client, point + "/f", "x") and harness.is_mount_point(point)
     test.run(["umount", "-l", point], ok=None)
     return is_admitted
 
