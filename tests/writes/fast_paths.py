@@ -132,6 +132,11 @@ def extending_direct_writes_go_in_runs(test, pool):
     volume.stop()
 
 
+def aligned_read(fd, size, offset):
+    with mmap.mmap(-1, size) as memory:
+        return memory[:os.preadv(fd, [memory], offset)]
+
+
 def long_direct_reads_are_parallel_and_current(test, pool):
     """Another mount rewrites the file before each call."""
     volume = healing.Replicas(pool, "edit", "replica 3")
@@ -147,9 +152,10 @@ def long_direct_reads_are_parallel_and_current(test, pool):
                 count = file.readinto(buffer)
                 test.check(buffer[:count] == film[position:position + size], f"a read of {size}")
             position += count
-            test.check(os.pread(fd, size, 4096) == film[4096:4096 + size], f"a pread of {size}")
+            test.check(aligned_read(fd, size, 4096) == film[4096:4096 + size], f"a pread of {size}")
         with concurrent.futures.ThreadPoolExecutor(4) as threads:
-            frames = threads.map(lambda at: os.pread(fd, 4 * MIB, at), range(0, len(film), 4 * MIB))
+            frames = threads.map(lambda at: aligned_read(fd, 4 * MIB, at),
+                                 range(0, len(film), 4 * MIB))
             test.check(b"".join(frames) == film, "what four threads read at once")
     test.equal(position, len(film), "the last read ends with the file")
     test.check(counter(volume.mounts[0].statedump(), "pieces_read_ahead") > 0, "pieces read ahead")
