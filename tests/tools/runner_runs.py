@@ -202,10 +202,10 @@ def a_check_counts_parts_and_keeps_its_budget(test):
     tree.argv[-1] = "check"
     test.equal((tree.run()[:2], tree.last_line()),
                ((1, ["a", "b", "c"]), "1 passed, 2 failed, 0 skipped"), "the count")
-    tree = Tree(test, a=(PASS, {**check, "cpu": 1401}))
+    tree = Tree(test, a=(PASS, {**check, "cpu": 1421}))
     tree.argv[-1] = "check"
     test.equal(tree.run()[:2], (1, []), "over its budget, nothing runs")
-    test.check("1401 of 1400" in tree.result.text, tree.result.text)
+    test.check("1421 of 1420" in tree.result.text, tree.result.text)
 
 
 def only_timed_parts_of_the_queue_assert_time_bounds(test):
