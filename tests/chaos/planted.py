@@ -86,6 +86,7 @@ def corruptions_are_found(test, machines):
         round_.check_replicas()
         while round_.clients:
             round_.clients.pop().kill()
+        round_.command("bitrot", "disable")     # or the bricks would refuse what is planted
         round_.command("stop")
         bricks = round_.layout().sets[0]
         for brick in bricks:
