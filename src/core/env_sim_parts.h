@@ -9,7 +9,7 @@
 #include "core/env_sim.h"
 
 enum {
-    SIM_FDS_MAX = 8192 /* of the kernel's: a story has some hundred */
+    SIM_FDS_MAX = 20000 /* of the kernel's, for all hosts: a brick may keep thousands */
 };
 
 uint32_t sim_random(uint32_t below) nowait;
