@@ -16,6 +16,8 @@ enum {
     PATH_BYTES = 512
 };
 
+bool holes_may_pass_for_data;
+
 struct set {
     const struct brick *bricks;
     unsigned count, data_count;
@@ -181,7 +183,7 @@ static bool compare_copies(const struct set *set, const char *path)
                   (first.hash != other.hash && !set->fragments)))
             what = first.stat.st_size != other.stat.st_size ? "size" : "data";
         else if (i < set->data_count && !first.is_link && first.space_hash != other.space_hash &&
-                 !(set->fragments && history_may_lack_reservation()))
+                 !(set->fragments && history_may_lack_reservation()) && !holes_may_pass_for_data)
             what = "allocation";
         if (what)
             wrong("replicas differ: the %s of %s/ on hosts %u and %u (%lld and %lld bytes)", what,

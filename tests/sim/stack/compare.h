@@ -6,3 +6,6 @@
 void replicas_compare(void);
 /* The same without waiting. Returns the first mark that it finds, and then compares no further. */
 const char *replicas_compare_now(void);
+/* A power cut may keep a block's checksum without the block. That hole counts as data, so a heal
+ * reserves space for it on a sink. Set, this allows such differences. */
+extern bool holes_may_pass_for_data;

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 
 #include "../bitrot.h"
+#include "../compare.h"
 #include "../brick_counters.h"
 #include "../survey.h"
 #include "../trace.h"
@@ -631,6 +632,7 @@ static void a_power_cut_at_each_step_leaves_equal_replicas(void)
     regions_begin(replica_3, world_seed % 2 == 0);
     struct guest *guest = guest_idle(NAME_A, REGIONS);
 
+    holes_may_pass_for_data = true;
     sim_die_at(admin_server(chance(3)), 1 + world_seed / 2 % 100, true);
     if (guest_try_write(guest, 1) >= 0 && guest_sync(guest) >= 0 &&
         guest_try_write(guest, 2) >= 0 && scratch_change(guest) >= 0)
