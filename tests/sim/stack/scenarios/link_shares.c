@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* What streams and small requests get of links that are full. */
+#include "mgmt/config/volume.h"
 #include "streams.h"
 
 static const uint64_t mib = MIB;
@@ -100,7 +101,10 @@ static void streams_share_a_link_evenly(void)
         start_on_full_link(&deep, op);
         const uint64_t before = deep.done_bytes;
         stream_run(&shallow, op, 64 * mib); /* only whole requests count, and 16 are under way */
-        at_most((deep.done_bytes - before) / mib, 96, "MiB of a deep queue beside 64 of another");
+        /* Each brick has its own window, and the blocks of a file are read from all three. */
+        const bool has_three_windows = round && volume_has(pool_volume(), "features.shard");
+        at_most((deep.done_bytes - before) / mib, has_three_windows ? 192 : 96,
+                "MiB of a deep queue beside 64 of another");
         at_least((deep.done_bytes - before) / mib, 40, "MiB of it");
         stream_stop(&deep);
     }
