@@ -147,7 +147,7 @@ def main(test):
                              for count in (FEW, MANY))
                 figures = f"{few:.0f} packets with {FEW} clients, {many:.0f} with {MANY}"
                 print(f"# {work.__name__}: {figures}")
-                test.check(many <= 2 * few, figures)
+                test.timed(many <= 2 * few, figures)    # pings grow with the time taken
         if test.args.only.takes("faults"):
             with test.step("faults", 300):
                 a_killed_brick_pauses_no_writer(test, volume, mounts)
