@@ -4,8 +4,8 @@
 #include <fcntl.h>
 
 #include "../bitrot.h"
-#include "../compare.h"
 #include "../brick_counters.h"
+#include "../compare.h"
 #include "../survey.h"
 #include "../trace.h"
 #include "brick/layout.h"
