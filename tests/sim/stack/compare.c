@@ -16,7 +16,7 @@ enum {
     PATH_BYTES = 512
 };
 
-bool holes_may_pass_for_data;
+bool (*may_pass_for_data)(uint64_t offset);
 
 struct set {
     const struct brick *bricks;
@@ -72,7 +72,8 @@ static uint64_t hash_space(int fd, uint64_t size)
     for (uint64_t at = 0; env_extents(fd, at, &extent, 1) > 0 && extent.offset < size;) {
         at = extent.offset + extent.bytes;
         const uint64_t range[] = { extent.offset, MIN(at, size) };
-        hash = XXH64(range, sizeof(range), hash);
+        if (extent.bytes > 4096 || !may_pass_for_data || !may_pass_for_data(extent.offset))
+            hash = XXH64(range, sizeof(range), hash);
     }
     return hash;
 }
@@ -183,7 +184,7 @@ static bool compare_copies(const struct set *set, const char *path)
                   (first.hash != other.hash && !set->fragments)))
             what = first.stat.st_size != other.stat.st_size ? "size" : "data";
         else if (i < set->data_count && !first.is_link && first.space_hash != other.space_hash &&
-                 !(set->fragments && history_may_lack_reservation()) && !holes_may_pass_for_data)
+                 !(set->fragments && history_may_lack_reservation()))
             what = "allocation";
         if (what)
             wrong("replicas differ: the %s of %s/ on hosts %u and %u (%lld and %lld bytes)", what,

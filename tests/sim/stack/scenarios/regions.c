@@ -535,11 +535,18 @@ static void the_intents_of_a_killed_brick_name_only_regions(void)
 
 /* --- power cuts at any time ------------------------------------------------------------------- */
 
-/* Beside the counters, where only the comparison of the replicas looks. */
+/* Within a region: beside the counter, where only the comparison of the replicas looks. */
+constexpr uint64_t SCRATCH_OFFSET = 3 * MIB;
+
+static bool is_scratch(uint64_t offset)
+{
+    return offset % RANGES_REGION_BYTES == SCRATCH_OFFSET;
+}
+
 static int scratch_change(const struct guest *guest)
 {
     static uint32_t value;
-    const uint64_t offset = chance(REGIONS + 2) * RANGES_REGION_BYTES + 3 * MIB;
+    const uint64_t offset = chance(REGIONS + 2) * RANGES_REGION_BYTES + SCRATCH_OFFSET;
     struct fd *fd = guest->file->fd;
     struct writev_args write = { .fd = fd, .offset = offset };
 
@@ -632,7 +639,7 @@ static void a_power_cut_at_each_step_leaves_equal_replicas(void)
     regions_begin(replica_3, world_seed % 2 == 0);
     struct guest *guest = guest_idle(NAME_A, REGIONS);
 
-    holes_may_pass_for_data = true;
+    may_pass_for_data = is_scratch;
     sim_die_at(admin_server(chance(3)), 1 + world_seed / 2 % 100, true);
     if (guest_try_write(guest, 1) >= 0 && guest_sync(guest) >= 0 &&
         guest_try_write(guest, 2) >= 0 && scratch_change(guest) >= 0)
