@@ -4,9 +4,12 @@
 import os
 import random
 import re
+import signal
+import subprocess
 
 import support
 
+import cluster
 import harness
 import healing
 import schema
@@ -71,6 +74,33 @@ def each_kind_is_listed(site, name):
     site.refuses(f"snapshot diff {before} missing", "does not exist")
     site.refuses(f"snapshot diff {before} {before}", "two different snapshots")
     site.snapshot("deactivate", before)
+
+
+def a_killed_diff_leaves_no_snapshot_active(site, name):
+    """A stopped brick holds up the walk until the command or its glusterd has been killed."""
+    def is_active():
+        return site.json("info", before)["details"][0]["active"]
+
+    before, here = name + "-before", site.here
+    expected = changes(site, before)
+    pid, = site.bricks[name][-1].pids()
+    for kills_glusterd in False, True:
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            with subprocess.Popen([*here.prefix, cluster.program("ours", "gluster"), "snapshot",
+                                   "diff", before], stdout=subprocess.DEVNULL) as command:
+                site.await_true(is_active, "the diff has activated the snapshot")
+                site.test.check(command.poll() is None, "the diff is still running")
+                if kills_glusterd:
+                    here.glusterd.kill9()
+                command.kill()
+        finally:
+            os.kill(pid, signal.SIGCONT)
+        if kills_glusterd:
+            here.start()
+            site.await_pool()
+        site.await_true(lambda: not is_active(), "the snapshot is deactivated")
+        site.test.equal(changes(site, before), expected, "the next diff")
 
 
 def moving_the_data_changes_nothing(site, name, width):
@@ -140,7 +170,10 @@ def main(test):
         with test.step(f"{name}: each kind is listed", limit=120):
             site.bricks[name] = list(site.volume(name, volume_type, options).bricks)
             each_kind_is_listed(site, name)
-        if name != "plain":
+        if name == "plain":
+            with test.step("a killed diff leaves no snapshot active", limit=120):
+                a_killed_diff_leaves_no_snapshot_active(site, name)
+        else:
             with test.step(f"{name}: moving the data changes nothing", limit=300):
                 moving_the_data_changes_nothing(site, name, 3)
 
