@@ -107,8 +107,11 @@ def glusterfs_is_refused_where_it_loses_data(test, clinic):
     for name, layout, options in (("shards", "distribute 1", {"features.shard": "on"}),
                                   ("trash", "distribute 1", {"features.trash": "on"}),
                                   ("coded", "disperse 3 redundancy 1", {})):
-        clinic.create(name, layout, options)
-        test.check(not is_glusterfs_admitted(test, clinic, name), f"{name}: it is refused")
+        bricks = clinic.create(name, layout, options).bricks
+        is_admitted = is_glusterfs_admitted(test, clinic, name)
+        test.equal([brick.name for brick in bricks if pathlib.Path(brick.dir, "f").exists()], [],
+                   f"{name}: the bricks that its write has reached")
+        test.check(not is_admitted, f"{name}: it is refused")
         mount = clinic.pool.mount(name)
         test.check(writes(clinic.pool.client, mount.dir + "/ours", "x"), "Mortar's is not")
         finding = clinic.see("CLIENT_REFUSED", None, text=name)
