@@ -26,6 +26,7 @@ xlator_sources = files(
     'features/index/kind.c',
     'features/index/leaving.c',
     'features/index/marks.c',
+    'features/index/needed.c',
     'features/index/names/record_file.c',
     'features/index/names/record_fops.c',
     'features/index/names/record_marks.c',

@@ -178,6 +178,12 @@ must_check int heal_ancestry(struct heal *heal, unsigned brick);
 /* heal_ops.run, after heal_ancestry if a brick lacks the inode. */
 must_check int heal_run_with_ancestry(struct heal *heal);
 
+/* --- heal_links.c ----------------------------------------------------------------------------- */
+
+/* Heals a file's names until all connected copies have several, or none has. The caller holds no
+ * lock, and checks the result itself. */
+void heal_links(struct cluster *cluster, const gfid_t *gfid);
+
 /* --- heal_park.c ------------------------------------------------------------------------------ */
 
 /* Names in the root directory that belong to one brick and are not replicated. */

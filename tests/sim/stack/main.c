@@ -266,6 +266,7 @@ int main(int argc, char **argv)
         run_named(rename_chain_scenarios, "rename-chains", name, first, count);
         run_named(write_run_scenarios, "write-runs", name, first, count);
         run_named(shared_part_scenarios, "part-locks", name, first, count);
+        run_named(missed_link_scenarios, "missed-links", name, first, count);
         run_named(wide_lock_scenarios, "wide-locks", name, first, count);
         run_named(full_block_scenarios, "full-blocks", name, first, count);
         run_named(brick_move_scenarios, "brick-moves", name, first, count);

@@ -3,6 +3,7 @@
  * that are current for all of them. */
 #include <fcntl.h>
 
+#include "cluster/links.h"
 #include "cluster/unanimous.h"
 #include "cluster/victim.h"
 #include "fop/fop_codec.h"
@@ -24,8 +25,10 @@ struct entry_txn {
     const char *name;        /* that is created or removed */
     const char *old_name;    /* of a RENAME */
     bool is_exchange;
-    bool expects_no_link;           /* an UNLINK without a lookup, which the bricks may refuse */
-    enum recent_link link;          /* of the file that loses `name` */
+    bool expects_no_link;  /* an UNLINK without a lookup, which the bricks may refuse */
+    enum recent_link link; /* of the file that loses `name` */
+    gfid_t needed;         /* that file, if its names must be healed first */
+    bool has_healed_names;
     struct inode *victim;           /* owned: a directory that the operation removes */
     struct claim claim[CLAIMS_MAX]; /* in gfid order, which is the order of locking */
     unsigned count;
@@ -375,9 +378,43 @@ static bool complete_unlink(const struct entry_txn *txn, struct fanout *fan, con
     return true;
 }
 
+/* Sets txn->needed if bricks that may have missed a hard link have fragments that the file needs
+ * now. If healing its names has not helped, only a loss counts, and no wait for an absent brick. */
+static int check_links(struct entry_txn *txn)
+{
+    const struct disperse *disperse = txn->disperse;
+    const brick_set absent = disperse->cluster.all & ~txn->view.members;
+    AUTO(dict) xdata = survey_request(NULL);
+    const struct lookup_args in = { .parent = target_parent(txn),
+                                    .name = txn->name,
+                                    .xdata = xdata };
+    struct cluster_view view = txn->view;
+    struct survey survey;
+
+    view.call = (struct call){ .pid = PID_SELF_HEAL, .fail_fast = true };
+    AUTO(fanout) fan = xdata ? view_fanout(&view, view.members, FOP_LOOKUP, &in) : NULL;
+    const struct link_counts counts = links_count(fan);
+    if (!counts.keeping || !is_decodable(disperse, counts.keeping | absent))
+        return fan ? 0 : -ENOMEM;
+    survey_read(fan, counts.losing | counts.keeping, &survey);
+    const brick_set current = survey_current(disperse, &survey) ?: survey.known;
+    const brick_set counted = txn->has_healed_names && !survey_dirty(&survey, 1) ? absent : 0;
+    if (survey.type != S_IFREG || survey.linkto || !(current & counts.losing) ||
+        is_decodable(disperse, (current & counts.keeping) | counted))
+        return 0;
+    txn->needed = counts.gfid;
+    return -EBUSY;
+}
+
 static int run(struct entry_txn *txn, const void *args, void *reply)
 {
     const enum fop op = txn->op;
+    const bool may_delete = !txn->victim && links_may_delete(op, args);
+    const bool is_healthy = txn->view.members == txn->disperse->cluster.all;
+    const int refusal = may_delete && !is_healthy ? check_links(txn) : 0;
+
+    if (refusal < 0)
+        return refusal;
     AUTO(dict) xdata = dict_copy(*fop_args_xdata(op, args));
     struct claim created = { 0 };
     union fop_args in;
@@ -393,9 +430,13 @@ static int run(struct entry_txn *txn, const void *args, void *reply)
         ret = burst_prepare_create(&created, &txn->view, xdata);
     if (ret == 0 && txn->expects_no_link)
         ret = dict_set_int(xdata, UNLESS_LINKED_KEY, 1);
+    if (ret == 0 && may_delete && is_healthy)
+        ret = dict_set_int(xdata, UNLESS_NEEDED_KEY, 1);
     AUTO(fanout) fan = ret < 0 ? NULL : view_fanout(&txn->view, txn->view.members, op, &in);
     if (txn->expects_no_link && !complete_unlink(txn, fan, args))
         return legs_failed_with(fan, -ENOTCONN) ? leave_open(txn, -EMLINK) : -EMLINK;
+    if (may_delete)
+        links_complete_removal(&txn->view, fan, op, args);
     if (created.burst)
         burst_adopt_created(&created, fan);
     inode_unref(created.inode);
@@ -432,6 +473,15 @@ int disperse_entry(struct disperse *disperse, struct call *call, enum fop op, co
     if (ret == -EMLINK && txn.expects_no_link) {
         leave_claims(&txn);
         moves_note_some_link(disperse);
+        txn.expects_no_link = false;
+        ret = begin(&txn, args) ?: run(&txn, args, reply);
+    }
+    for (unsigned attempt = 1; !gfid_is_null(&txn.needed); attempt++) {
+        leave_claims(&txn);
+        if (!links_heal_for_removal(&disperse->cluster, &txn.needed, attempt))
+            break;
+        txn.needed = gfid_null;
+        txn.has_healed_names = true;
         txn.expects_no_link = false;
         ret = begin(&txn, args) ?: run(&txn, args, reply);
     }

@@ -364,6 +364,8 @@ static int run_name(struct heal *dir, const char *name)
 
     if (heal_name_is_private(dir, name))
         return -ENOENT;
+    if (dir->up != dir->settings.all && heal_inspect(dir, NULL) == 0 && lacks_source(dir))
+        return -ENOTCONN; /* the lock would wait for the absent brick */
     int ret = claim_join(disperse_of(dir->cluster), &claim, ACCESS_WRITE);
     if (ret == 0)
         ret = names_repair(claim_burst(&claim), sinks_of(dir, claim_burst(&claim)), names, 1, NULL);

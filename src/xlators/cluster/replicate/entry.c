@@ -3,6 +3,7 @@
  * one name at the same time and all bricks agree on the winner of a race. */
 #include <fcntl.h>
 
+#include "cluster/links.h"
 #include "cluster/sideline.h"
 #include "cluster/victim.h"
 #include "fop/fop_codec.h"
@@ -265,16 +266,6 @@ static int run_create(struct txn *txn, const struct create_args *in, struct crea
     return txn_run(txn, FOP_CREATE, &args, out);
 }
 
-/* A healthy directory pays nothing for this. */
-static int note_removal(const struct txn *txn, struct inode *parent, const char *name)
-{
-    if (bricks_count(txn->view.members) < 2 ||
-        (txn->view.members == txn->rep->cluster.all && !awaits_healing(txn, parent)))
-        return 0;
-    const struct cluster_view view = internal_view(txn);
-    return stale_links_note_removal(&view, parent, name);
-}
-
 /* The same for the data of a shard's new block, which also gets its length. */
 static int run_mknod(struct txn *txn, const struct mknod_args *in, struct mknod_reply *out)
 {
@@ -296,6 +287,31 @@ static int run_mknod(struct txn *txn, const struct mknod_args *in, struct mknod_
     return txn_run(txn, FOP_MKNOD, &args, out);
 }
 
+/* Healthy directories pay nothing for this (cluster/links.h). */
+static int run_removal(struct txn *txn, const struct entries *entries, enum fop op,
+                       const void *args, void *reply)
+{
+    const unsigned last = entries->count - 1;
+
+    if (bricks_count(txn->view.members) < 2)
+        return txn_run(txn, op, args, reply);
+    if (txn->view.members != txn->rep->cluster.all || awaits_healing(txn, entries->parent[0]) ||
+        awaits_healing(txn, entries->parent[last])) {
+        const struct cluster_view view = internal_view(txn);
+        return stale_links_note_removal(&view, entries->parent[last], entries->name[last],
+                                        &txn->needed)
+                   ?: txn_run(txn, op, args, reply);
+    }
+    AUTO(dict) xdata = dict_copy(*fop_args_xdata(op, args));
+    union fop_args guarded;
+
+    if (!xdata || dict_set_int(xdata, UNLESS_NEEDED_KEY, 1) < 0)
+        return -ENOMEM;
+    memcpy(&guarded, args, fop_info[op].args_size);
+    *fop_args_xdata(op, &guarded) = xdata;
+    return txn_run(txn, op, &guarded, reply);
+}
+
 /* A rename may exchange its victim, or be one of a directory onto itself. */
 static bool has_removed_victim(enum fop op, const void *args, const void *reply,
                                const struct inode *victim)
@@ -314,14 +330,13 @@ static int run_entry(struct txn *txn, const struct entries *entries, enum fop op
         ret = align_name(txn, entries->parent[i], entries->name[i]);
     if (ret == 0 && txn->victim)
         ret = align_victim(txn);
-    else if (ret == 0 && (op == FOP_UNLINK || op == FOP_RENAME))
-        ret = note_removal(txn, entries->parent[entries->count - 1],
-                           entries->name[entries->count - 1]);
     if (ret == 0)
         ret = op == FOP_CREATE                     ? run_create(txn, args, reply)
               : op == FOP_MKNOD                    ? run_mknod(txn, args, reply)
               : op == FOP_MKDIR || op == FOP_RMDIR ? follow_up_directory(txn, op, args, reply)
-                                                   : txn_run(txn, op, args, reply);
+              : !txn->victim && links_may_delete(op, args)
+                  ? run_removal(txn, entries, op, args, reply)
+                  : txn_run(txn, op, args, reply);
     for (unsigned i = 0; ret >= 0 && i < txn->count; i++)
         if (txn->claim[i].inode == txn->victim && has_removed_victim(op, args, reply, txn->victim))
             claim_burst(&txn->claim[i])->has_lost_mark = true;
@@ -393,14 +408,17 @@ static int transact(struct txn *txn, struct call *call, const struct entries *en
     for (unsigned attempt = 1;; attempt++) {
         txn->may_retract = attempt < LINK_ATTEMPTS;
         txn->is_contested = false;
+        txn->needed = gfid_null;
         int ret = begin_with_victim(txn, call, op, entries, &victim);
         if (ret < 0)
             return ret;
         ret = run_entry(txn, entries, op, args, reply);
         txn_end(txn);
-        if (!txn->is_contested)
+        if (txn->is_contested)
+            names_restore(txn->rep, ((const struct link_args *)args)->inode);
+        else if (gfid_is_null(&txn->needed) ||
+                 !links_heal_for_removal(&txn->rep->cluster, &txn->needed, attempt))
             return ret;
-        names_restore(txn->rep, ((const struct link_args *)args)->inode);
     }
 }
 

@@ -100,9 +100,9 @@ unsigned names_newest(const struct fanout *fan, brick_set holders) nowait;
 bool leftover_is_gone(const struct cluster_view *others, enum fop op, const void *args);
 
 /* stale_links.c. Before a name goes: tells the copies that have further links which have none.
- * -EBUSY: the name must stay until the file is healed. */
+ * -EBUSY: the name must stay until those of the file *ret_needed are healed. */
 must_check int stale_links_note_removal(const struct cluster_view *view, struct inode *parent,
-                                        const char *name);
+                                        const char *name, gfid_t *ret_needed);
 /* The bricks that a copy with these xattrs was told of. */
 brick_set stale_links_removed_from(const struct dict *xattrs) nowait;
 

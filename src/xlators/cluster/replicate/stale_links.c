@@ -4,6 +4,7 @@
  * evidence of it: otherwise self-heal may restore it as the victim of an interrupted rename. */
 #include <endian.h>
 
+#include "cluster/links.h"
 #include "fop/keys.h"
 #include "xlators/cluster/replicate/operations.h"
 
@@ -22,31 +23,23 @@ static bool would_delete_last_source(const struct cluster_view *view, const stru
 }
 
 int stale_links_note_removal(const struct cluster_view *view, struct inode *parent,
-                             const char *name)
+                             const char *name, gfid_t *ret_needed)
 {
     AUTO(dict) xdata = marks_request(replicate_of(view->cluster), NULL);
     const struct lookup_args in = { .parent = parent, .name = name, .xdata = xdata };
     AUTO(fanout) fan = xdata ? view_fanout(view, view->members, FOP_LOOKUP, &in) : NULL;
-    brick_set losing = 0;
+    const struct link_counts counts = links_count(fan);
+    const brick_set losing = counts.losing, keeping = counts.keeping;
 
-    for_each_brick(i, legs_succeeded(fan)) {
-        const struct iatt *stat = &fan->leg[i].reply.lookup.stat;
-        losing |= !S_ISDIR(stat->mode) && stat->nlink == 1 ? BRICK_BIT(i) : 0;
-    }
-    const brick_set keeping = losing ? names_same_file(fan, bricks_first(losing)) & ~losing : 0;
     if (!keeping)
         return fan ? 0 : -ENOMEM;
     if (would_delete_last_source(view, fan, losing, keeping)) {
-        log_warn(view->cluster->xl, 0,
-                 "'%s' cannot be removed until it is healed: only its stale copies have its other "
-                 "name",
-                 name);
+        *ret_needed = counts.gfid;
         return -EBUSY;
     }
 
-    const gfid_t *gfid = &fan->leg[bricks_first(keeping)].reply.lookup.stat.gfid;
     const uint32_t value = htobe32(losing);
-    AUTO(inode) inode = inode_get(parent->table, gfid);
+    AUTO(inode) inode = inode_get(parent->table, &counts.gfid);
     AUTO(dict) xattrs = dict_new();
     if (inode && xattrs && dict_set_bytes(xattrs, REMOVED_FROM_XATTR, &value, sizeof(value)) == 0)
         fanout_free(view_fanout(view, keeping, FOP_SETXATTR,

@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 
+#include "cluster/links.h"
 #include "cluster/lock_fence.h"
 #include "cluster/sideline.h"
 #include "cluster/unanimous.h"
@@ -428,6 +429,8 @@ static int apply(struct txn *txn, enum fop op, const void *args, void *reply)
     else
         fan = dispatch(txn, judges, op, args);
     retry_unchecked(txn, fan, op, args);
+    if (links_may_delete(op, args))
+        links_complete_removal(&txn->view, fan, op, args);
     if (claim_burst(&txn->created))
         pre_op_adopt(&txn->created, &txn->created_metadata, fan);
     if (!fan)

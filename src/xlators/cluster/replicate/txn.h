@@ -38,6 +38,7 @@ struct txn {
     brick_set to_revoke; /* where a refused operation has changed a copy */
     brick_set applied;   /* where the operation succeeded, even if the transaction failed */
     bool needs_spare;    /* it failed, but see txn_run */
+    gfid_t needed;       /* the file whose names must be healed before a removal, or null */
     bool is_contested;   /* a LINK has failed because only some bricks still had its file */
 };
 

@@ -12,8 +12,10 @@
 
 /* No question can leave out an entry with this bit. */
 #define ALWAYS (UINT64_C(1) << BLAMES_IDS_MAX)
-/* A dispersed set's marks name no brick. This id stands in until a client says which are stale. */
-#define UNKNOWN_ID "?"
+/* A dispersed set's marks name no brick. One of these ids stands in until a client says which are
+ * stale: the first while the entry is merely in use. */
+#define BUSY_ID "?"
+#define STALE_ID "!"
 
 void blames_init(struct blames *blames)
 {
@@ -81,6 +83,22 @@ static uint64_t fragment_mark_of(const struct index *index, const struct dict *m
     return all;
 }
 
+static bool fragment_mark_is_stale(uint64_t mark)
+{
+    return mark % DIRTY_RUNNING >= DIRTY_PENDING;
+}
+
+bool blames_show_stale(const struct index *index, const struct dict *marks)
+{
+    const struct dict_value *value;
+    const char *key;
+
+    for (uint32_t i = 0; (key = dict_at(marks, i, &value)); i++)
+        if (value->data && watch_is_pending(index, key) && !watch_is_zero(value))
+            return true;
+    return fragment_mark_is_stale(fragment_mark_of(index, marks));
+}
+
 /* Adds the bricks that these marks blame to *raised, and the others that they name to *zero. */
 static void marks_read_locked(struct index *index, const struct dict *marks, uint64_t *raised,
                               uint64_t *zero)
@@ -90,7 +108,8 @@ static void marks_read_locked(struct index *index, const struct dict *marks, uin
     const char *key;
 
     if (fragment_mark)
-        *raised |= bit_make_locked(&index->blames, UNKNOWN_ID, strlen(UNKNOWN_ID));
+        *raised |= bit_make_locked(&index->blames,
+                                   fragment_mark_is_stale(fragment_mark) ? STALE_ID : BUSY_ID, 1);
     if (fragment_mark % DIRTY_RUNNING >= DIRTY_OUTDATED) /* it may be in split-brain */
         *raised |= ALWAYS;
     for (uint32_t i = 0; (key = dict_at(marks, i, &value)); i++) {
@@ -137,7 +156,10 @@ static void entry_change_locked(struct blames *blames, const gfid_t *gfid, uint6
         blames->untracked |= raised;
         return;
     }
+    const uint64_t stale = ~bit_find_locked(blames, BUSY_ID, 1);
+    blames->stale_count -= (*bits & stale) != 0;
     *bits = (*bits & ~cleared) | raised;
+    blames->stale_count += (*bits & stale) != 0;
     if (*bits == 0)
         map_remove(&blames->entries, bits);
     while (blames->entries.count > BLAMES_ENTRIES_MAX)
@@ -197,7 +219,7 @@ void blames_reset(struct blames *blames)
     HOLD(&blames->mutex);
 
     blames->is_complete = false;
-    blames->untracked = 0;
+    blames->untracked = blames->stale_count = 0;
     map_clear(&blames->entries, NULL);
 }
 
@@ -207,6 +229,13 @@ void blames_end_reading(struct blames *blames, bool has_succeeded)
 
     blames->is_complete = has_succeeded;
     blames->has_failed = !has_succeeded;
+}
+
+bool blames_may_know_stale(struct blames *blames)
+{
+    HOLD(&blames->mutex);
+
+    return blames->stale_count > 0 || blames->untracked || !blames->is_complete;
 }
 
 bool blames_have_overflowed(struct blames *blames)

@@ -22,6 +22,7 @@ struct blames {
     char *ids[BLAMES_IDS_MAX]; /* the brick of each bit */
     unsigned id_count;
     struct map entries; /* a set of bits for each gfid */
+    size_t stale_count; /* of entries that are more than in use; only without `untracked` */
     uint64_t untracked;
     bool is_complete; /* the entries of earlier processes have been read */
     bool has_failed;  /* the latest attempt at that */
@@ -41,6 +42,10 @@ void blames_settle(struct index *index, const gfid_t *gfid, const struct dict *m
 void blames_forget(struct index *index, const gfid_t *gfid) nowait;
 /* Its marks cannot be read, so every answer includes it. */
 void blames_suspect(struct index *index, const gfid_t *gfid) nowait;
+
+/* Whether these marks show that another brick is stale, and whether any entry's may. */
+bool blames_show_stale(const struct index *index, const struct dict *marks) nowait;
+bool blames_may_know_stale(struct blames *blames) nowait;
 
 /* Around a reading of all entries. */
 void blames_reset(struct blames *blames);

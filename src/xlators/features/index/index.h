@@ -187,3 +187,6 @@ enum watch_says {
 };
 enum watch_says watch_values(const struct index *index, enum kind_id kind,
                              const struct dict *values) nowait;
+
+/* needed.c: before an operation on names. */
+must_check int needed_check(struct xlator *xl, enum fop op, const void *args, void *reply);

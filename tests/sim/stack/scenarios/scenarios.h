@@ -12,7 +12,8 @@ extern const struct scenario successor_scenarios[], allocation_scenarios[];
 extern const struct scenario full_block_scenarios[], access_scenarios[], read_only_scenarios[];
 extern const struct scenario path_restore_scenarios[];
 extern const struct scenario damaged_disk_scenarios[], dispute_scenarios[];
-extern const struct scenario rename_chain_scenarios[], write_run_scenarios[];
+extern const struct scenario rename_chain_scenarios[], write_run_scenarios[],
+    missed_link_scenarios[];
 extern const struct scenario brick_scenarios[], lock_scenarios[], name_scenarios[],
     shard_scenarios[], snapshot_scenarios[], dispersed_scenarios[], dispersed_move_scenarios[],
     backlog_scenarios[], changed_name_scenarios[], changed_range_scenarios[], fill_scenarios[],

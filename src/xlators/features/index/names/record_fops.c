@@ -12,7 +12,8 @@ int index_change_name(struct xlator *xl, struct call *call, enum fop op, const v
                       void *reply)
 {
     struct index *index = xl->state;
-    const int ret = covers_change_name(xl, call, op, args, reply);
+    const int ret = needed_check(xl, op, args, reply)
+                        ?: covers_change_name(xl, call, op, args, reply);
     const bool is_unknown = op == FOP_RMDIR && dict_get(*fop_args_xdata(op, args), TOMBSTONE_KEY);
 
     records_note_change(&index->names, call, op, args, reply, is_unknown ? -EINPROGRESS : ret);

@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: LGPL-2.1-or-later */
+#include "cluster/links.h"
+
+#include <errno.h>
+
+#include "cluster/heal/heal_job.h"
+#include "fop/fop_codec.h"
+#include "fop/keys.h"
+#include "fop/rename_flags.h"
+
+enum {
+    REMOVAL_ATTEMPTS = 3
+};
+
+struct link_counts links_count(const struct fanout *lookups)
+{
+    struct link_counts counts = {};
+
+    for_each_brick(i, legs_succeeded(lookups)) {
+        const struct iatt *stat = &lookups->leg[i].reply.lookup.stat;
+        if (S_ISDIR(stat->mode) || stat->nlink != 1)
+            continue;
+        counts.gfid = counts.losing ? counts.gfid : stat->gfid;
+        counts.losing |= BRICK_BIT(i);
+    }
+    for_each_brick(i, counts.losing ? legs_succeeded(lookups) & ~counts.losing : 0)
+        if (gfid_equal(&lookups->leg[i].reply.lookup.stat.gfid, &counts.gfid))
+            counts.keeping |= BRICK_BIT(i);
+    return counts;
+}
+
+bool links_may_delete(enum fop op, const void *args)
+{
+    return op == FOP_UNLINK || (op == FOP_RENAME && !(rename_flags(args) & RENAME_EXCHANGE));
+}
+
+bool links_heal_for_removal(struct cluster *cluster, const gfid_t *gfid, unsigned attempt)
+{
+    char text[UUID_TEXT_SIZE];
+
+    if (attempt < REMOVAL_ATTEMPTS)
+        heal_links(cluster, gfid);
+    else
+        log_warn(cluster->xl, 0,
+                 "a name of gfid %s cannot be removed until the file is healed: some current "
+                 "copies lack its other name",
+                 gfid_format(gfid, text));
+    return attempt < REMOVAL_ATTEMPTS;
+}
+
+/* Whether a quorum may still have a name for the file that this brick has refused to delete. */
+static bool lives_on(const struct cluster_view *view, const struct fanout *fan, enum fop op,
+                     brick_set refusing)
+{
+    const struct cluster *cluster = view->cluster;
+    brick_set others = cluster->all & ~refusing;
+    gfid_t gfid;
+
+    if (cluster->count < 3 || !cluster_is_quorum(cluster, others) ||
+        dict_get_gfid(*fop_reply_xdata(op, &fan->leg[bricks_first(refusing)].reply),
+                      UNLESS_NEEDED_KEY, &gfid) < 0)
+        return false;
+    struct cluster_view internal = *view;
+    internal.call = (struct call){ .pid = PID_SELF_HEAL, .fail_fast = true };
+    AUTO(inode) inode = inode_get(cluster->xl->graph->inodes, &gfid);
+    const struct stat_args in = { .inode = inode };
+    AUTO(fanout) stats = inode ? view_fanout(&internal, legs_succeeded(fan), FOP_STAT, &in) : NULL;
+
+    others &= ~legs_absent(stats);
+    for_each_brick(i, legs_succeeded(stats))
+        others &= stats->leg[i].reply.stat.stat.nlink == 0 ? ~BRICK_BIT(i) : cluster->all;
+    return cluster_is_quorum(cluster, others);
+}
+
+void links_complete_removal(const struct cluster_view *view, struct fanout *fan, enum fop op,
+                            const void *args)
+{
+    const brick_set refusing = legs_failed_with(fan, -ETOOMANYREFS);
+    union fop_args again;
+
+    if (!refusing)
+        return;
+    const void *sent = fan->leg[bricks_first(refusing)].args;
+    AUTO(dict) xdata = dict_copy(*fop_args_xdata(op, args));
+    if (!xdata || lives_on(view, fan, op, refusing)) {
+        for_each_brick(i, refusing)
+            fan->leg[i].ret = -EBUSY;
+        return;
+    }
+    dict_remove(xdata, UNLESS_NEEDED_KEY);
+    memcpy(&again, args, fop_info[op].args_size);
+    *fop_args_xdata(op, &again) = xdata;
+    view_fanout_more(view, fan, refusing, op, &again);
+    for_each_brick(i, refusing)
+        fan->leg[i].args = sent;
+}
