@@ -577,6 +577,50 @@ static void blame_is_listed_by_the_brick_that_it_blames(void)
     index_free(fx);
 }
 
+static unsigned lookups;
+
+static int answer_lookups(struct fixture *fx, struct call *call, enum fop op, const void *args,
+                           void *reply)
+{
+    lookups += op == FOP_LOOKUP;
+    return answer(fx, call, op, args, reply);
+}
+
+static unsigned lookups_of_a_guarded_unlink(struct fixture *fx)
+{
+    AUTO(inode) root = fixture_inode(fx, 1);
+    AUTO(dict) xdata = dict_new();
+    struct call call = {};
+    struct unlink_reply out = {};
+
+    check_equal(dict_set_int(xdata, UNLESS_NEEDED_KEY, 1), 0);
+    fx->answer = answer_lookups;
+    lookups = 0;
+    check_equal(fop_unlink(fx->top, &call,
+                           &(struct unlink_args){ .parent = root, .name = "f", .xdata = xdata },
+                           &out), 0);
+    unlink_reply_fini(&out);
+    return lookups;
+}
+
+static void a_removal_reads_marks_only_while_a_brick_is_blamed(void)
+{
+    struct fixture *fx = index_new();
+
+    watched_folder = "xattrop";
+    child_answer = 0;
+    check_equal(lookups_of_a_guarded_unlink(fx), 0);
+    check_equal(xattrop(fx, false, 2, EC_DIRTY, 1, 1), 0); /* 2^32: outdated */
+    check_equal(lookups_of_a_guarded_unlink(fx), 1);
+    check_equal(xattrop(fx, false, 2, EC_DIRTY, 255, 0), 0);
+    check_equal(lookups_of_a_guarded_unlink(fx), 0);
+    check_equal(xattrop(fx, false, 3, PENDING, 1, 1), 0);
+    check_equal(lookups_of_a_guarded_unlink(fx), 1);
+    check_equal(xattrop(fx, false, 3, PENDING, 255, 0), 0);
+    check_equal(lookups_of_a_guarded_unlink(fx), 0);
+    index_free(fx);
+}
+
 static void only_what_has_been_read_and_is_tracked_is_listed(void)
 {
     fixture_free(index_new());
@@ -637,6 +681,7 @@ static void a_reboot_is_flagged_before_the_brick_votes(void)
 static const struct fiber_case cases[] = {
     FIBER_CASE(blame_is_listed_by_the_brick_that_it_blames, PLAIN_ONLY),
     FIBER_CASE(only_what_has_been_read_and_is_tracked_is_listed, PLAIN_ONLY),
+    FIBER_CASE(a_removal_reads_marks_only_while_a_brick_is_blamed, PLAIN_ONLY),
     FIBER_CASE(a_reboot_is_flagged_before_the_brick_votes, PLAIN_ONLY),
     FIBER_CASE(a_mark_is_indexed_before_it_is_stored, ALL),
     FIBER_CASE(a_failed_mark_leaves_the_entry, REAL),
