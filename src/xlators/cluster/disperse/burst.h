@@ -129,6 +129,9 @@ bool burst_is_viable(const struct disperse_burst *burst, brick_set bricks) nowai
 void burst_keep(struct disperse_burst *burst, brick_set survivors) nowait;
 /* The same with those that have succeeded. */
 void burst_keep_succeeded(struct disperse_burst *burst, const struct fanout *fan) nowait;
+/* Marks the inode as waiting for self-heal if a brick is left out, as the end of the burst would.
+ * Bricks neither count nor guard one that is only in use (cluster/links.h). */
+void burst_announce_stale(struct disperse_burst *burst);
 /* Durably puts the active bricks ahead of all others, unless they are. -ENOTCONN. */
 must_check int burst_exclude_stale(struct disperse_burst *burst, enum part part);
 /* Makes the settled changes to a file durable as its next version, and undoes later ones. */

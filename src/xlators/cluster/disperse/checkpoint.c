@@ -51,6 +51,23 @@ void burst_keep_succeeded(struct disperse_burst *burst, const struct fanout *fan
         keep(burst, legs_succeeded(fan));
 }
 
+void burst_announce_stale(struct disperse_burst *burst)
+{
+    static const uint64_t pending[PARTS] = { [PART_METADATA] = DIRTY_PENDING };
+    brick_set targets = 0;
+
+    for_each_brick(i, burst->current == burst->base.cluster->all ? 0 : burst->marked)
+        targets |= burst->dirty[i][PART_METADATA] % DIRTY_RUNNING < DIRTY_PENDING ? BRICK_BIT(i)
+                                                                                  : 0;
+    if (!targets)
+        return;
+    AUTO(fanout)
+    fan = marks_add_pair(&burst->view, targets, burst->base.inode, FRAGMENT_DIRTY_XATTR, pending,
+                         false);
+    for_each_brick(i, legs_succeeded(fan))
+        burst->dirty[i][PART_METADATA] += DIRTY_PENDING;
+}
+
 /* Continues with the bricks that have succeeded. Without enough, the burst is over. */
 static int keep_succeeded(struct disperse_burst *burst, const struct fanout *fan)
 {
@@ -164,6 +181,8 @@ static int checkpoint_once(struct disperse_burst *burst)
     start_version(burst, request.next_version, size);
     const bool is_durable = !burst->excludes_stale[PART_CONTENTS];
     count_add(&burst->disperse->exclusions, is_durable);
+    if (is_durable) /* the commit syncs this mark too */
+        burst_announce_stale(burst);
     AUTO(fanout) committed = commit(burst, burst_active(burst), is_durable);
     ret = keep_succeeded(burst, committed);
     if (ret < 0)

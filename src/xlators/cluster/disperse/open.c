@@ -333,24 +333,6 @@ static int reopen_exclusive(struct disperse_burst *burst)
     return open_exclusive(burst);
 }
 
-/* Bricks do not count a file in use as waiting for self-heal, so they are told now that a brick is
- * left out. The end of the burst would set the same mark. */
-static void announce_stale_bricks(struct disperse_burst *burst)
-{
-    static const uint64_t pending[PARTS] = { [PART_METADATA] = DIRTY_PENDING };
-    brick_set targets = 0;
-
-    for_each_brick(i, burst->current == burst->base.cluster->all ? 0 : burst->marked)
-        targets |= burst->dirty[i][PART_METADATA] == DIRTY_RUNNING ? BRICK_BIT(i) : 0;
-    if (!targets)
-        return;
-    AUTO(fanout)
-    fan = marks_add_pair(&burst->view, targets, burst->base.inode, FRAGMENT_DIRTY_XATTR, pending,
-                         false);
-    for_each_brick(i, legs_succeeded(fan))
-        burst->dirty[i][PART_METADATA] += DIRTY_PENDING;
-}
-
 int burst_open(struct claim *claim)
 {
     struct disperse_burst *burst = claim_burst(claim);
@@ -368,7 +350,7 @@ int burst_open(struct claim *claim)
         burst_retire(&burst->base);
     }
     if (ret == 0)
-        announce_stale_bricks(burst);
+        burst_announce_stale(burst);
     burst->is_sound = ret == 0;
     return ret;
 }

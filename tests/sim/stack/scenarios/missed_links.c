@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* One brick misses a link or a rename, the next one misses a write, and then a name is removed. */
+#include "../trace.h"
+#include "fop/compound.h"
+#include "fop/fop_codec.h"
+#include "fop/fragments.h"
 #include "steps.h"
 
 /* By the seed: the volume, which bricks fail, and how and when the name goes. */
@@ -8,6 +12,7 @@ struct story {
     unsigned file;
     unsigned early, late, failing; /* the first brick of each outage, and how many */
     bool is_dispersed, removes_in_outage, replaces;
+    bool writer_crashes;
 };
 
 static struct story story_begin(void)
@@ -19,7 +24,8 @@ static struct story story_begin(void)
     struct story story = { .failing = shape.replica / 3,
                            .is_dispersed = shape.redundancy > 0,
                            .removes_in_outage = world_seed / 4 % 2,
-                           .replaces = world_seed / 8 % 2 };
+                           .replaces = world_seed / 8 % 2,
+                           .writer_crashes = world_seed / 16 % 2 };
 
     begin_without_heal(shape);
     story.early = chance(3) * story.failing;
@@ -40,16 +46,59 @@ static void each_brick(void (*step)(unsigned brick), unsigned from, unsigned cou
         step(brick);
 }
 
-static void write_in_second_outage_and_remove(const struct story *story, unsigned dir,
-                                              bool may_be_refused)
+static void write_in_second_outage(const struct story *story)
 {
-    sleep_ms(3000);
-    each_brick(boot_brick, story->early, story->failing);
     each_brick(crash_brick, story->late, story->failing);
     struct file *file = open_file(&second, story->file);
     must(file_write(file, 0), "write");
     must(file_sync(file), "sync");
     must(file_close(file), "close");
+}
+
+static void crash_writer(void *unused)
+{
+    (void)unused;
+    if (host_life(second.client->program.host))
+        fault_crash(second.client->program.host, false);
+}
+
+static int crash_writer_at_release(struct xlator *xl, struct call *call, enum fop op,
+                                   const void *args, void *reply)
+{
+    if (op != FOP_XATTROP || !dict_get(*fop_args_xdata(op, args), COMPOUND_UNLOCK_KEY))
+        return request_serve(xl, call, op, args, reply);
+    run_later(0, crash_writer, NULL);
+    sleep_ms(100);
+    return -ENOTCONN;
+}
+
+/* The outage begins during a burst, which never ends. */
+static void write_into_second_outage_and_crash(const struct story *story)
+{
+    struct file *file = open_file(&second, story->file);
+
+    must(file_write(file, 0), "write");
+    sleep_ms(300); /* until write-behind has sent it */
+    request_hook = crash_writer_at_release;
+    for (unsigned brick = story->late; brick < story->late + story->failing; brick++)
+        fault_crash(admin_server(brick), false);
+    write_and_sync(file);
+    crash_writer(NULL);
+    sleep_ms(1000);
+    request_hook = NULL;
+    file_close(file);
+    env_sleep(2 * LINK_UNSYNCED_NS); /* after a recent link, a lookup would recover the file */
+}
+
+static void write_in_second_outage_and_remove(const struct story *story, unsigned dir,
+                                              bool may_be_refused)
+{
+    sleep_ms(3000);
+    each_brick(boot_brick, story->early, story->failing);
+    if (story->writer_crashes)
+        write_into_second_outage_and_crash(story);
+    else
+        write_in_second_outage(story);
     sleep_ms(chance(2) * 3000);
     if (!story->removes_in_outage)
         each_brick(boot_brick, story->late, story->failing);
