@@ -256,6 +256,8 @@ void view_add_sidelined(struct cluster_view *view) nowait;
 struct cluster_view view_internal(struct cluster *cluster, int32_t pid) nowait;
 /* The same with every brick that is up, whatever its standing. */
 struct cluster_view view_reachable(struct cluster *cluster) nowait;
+/* Another view's bricks and connections, with the rights of self-heal. */
+struct cluster_view view_as_healer(const struct cluster_view *view) nowait;
 /* The members that are still on the view's connection. */
 brick_set view_alive(const struct cluster_view *view) nowait;
 /* After a change on these bricks: waits until no client can still have the old state cached. */
@@ -269,6 +271,9 @@ struct fanout *view_fanout(const struct cluster_view *view, brick_set targets, e
 /* Adds legs to a finished fan-out. */
 void view_fanout_more(const struct cluster_view *view, struct fanout *fan, brick_set targets,
                       enum fop op, const void *args);
+/* The same without these keys of the xdata; NULL ends them. Without memory the legs stay. */
+void view_fanout_without(const struct cluster_view *view, struct fanout *fan, brick_set targets,
+                         enum fop op, const void *args, const char *const keys[]);
 /* Like view_fanout, with arguments of its own for each brick. */
 struct fanout *view_fanout_each(const struct cluster_view *view, brick_set targets, enum fop op,
                                 const void *const args[CLUSTER_BRICKS_MAX]);

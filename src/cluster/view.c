@@ -4,6 +4,7 @@
 
 #include "cluster/sideline.h"
 #include "core/guards.h"
+#include "fop/fop_codec.h"
 #include "fop/glusterfs_writers.h"
 
 /* A brick may take this many times as long as the quorum did, plus slow-brick-timeout. */
@@ -79,6 +80,14 @@ struct cluster_view view_reachable(struct cluster *cluster)
     const struct call call = internal_call(cluster, PID_SELF_HEAL);
 
     return view_with(cluster, &call, false);
+}
+
+struct cluster_view view_as_healer(const struct cluster_view *view)
+{
+    struct cluster_view healer = *view;
+
+    healer.call = (struct call){ .pid = PID_SELF_HEAL, .fail_fast = true };
+    return healer;
 }
 
 brick_set view_alive(const struct cluster_view *view)
@@ -257,6 +266,23 @@ void view_fanout_more(const struct cluster_view *view, struct fanout *fan, brick
     await_legs(view, fan, targets | earlier, start_ns);
     for_each_brick(i, shortened & legs_succeeded(fan))
         fan->leg[i].ret = (int)((const struct writev_args *)args)->payload.bytes;
+}
+
+void view_fanout_without(const struct cluster_view *view, struct fanout *fan, brick_set targets,
+                         enum fop op, const void *args, const char *const keys[])
+{
+    AUTO(dict) xdata = dict_copy(*fop_args_xdata(op, args));
+    union fop_args again;
+
+    if (!xdata)
+        return;
+    while (*keys)
+        dict_remove(xdata, *keys++);
+    memcpy(&again, args, fop_info[op].args_size);
+    *fop_args_xdata(op, &again) = xdata;
+    view_fanout_more(view, fan, targets, op, &again);
+    for_each_brick(i, targets)
+        fan->leg[i].args = args;
 }
 
 struct fanout *view_fanout(const struct cluster_view *view, brick_set targets, enum fop op,

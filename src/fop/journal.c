@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <xxhash.h>
 
 enum {
@@ -11,6 +12,16 @@ enum {
     SUMMED_FROM = 8,
     FLAGS_SHIFT = 8,
 };
+
+struct reader reader_of_names(const struct dict *reply, void **ret_copy)
+{
+    const struct dict_value *value = dict_get(reply, NAMES_XATTR);
+
+    *ret_copy = value && value->data ? malloc(value->bytes + 1) : NULL;
+    if (!*ret_copy)
+        return reader_of(NULL, 0);
+    return reader_of(memcpy(*ret_copy, value->data, value->bytes), value->bytes);
+}
 
 int reader_name(struct reader *r, const char **ret_name)
 {

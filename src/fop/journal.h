@@ -98,6 +98,9 @@ must_check int journal_cursor_parse(const char *text, struct journal_cursor *ret
 must_check int journal_cursor_put(struct dict *dict, const char *key,
                                   const struct journal_cursor *cursor) nowait;
 
+/* For a reply's NAMES_XATTR: pairs of a parent and a name. It reads a copy, which the caller frees,
+ * and is empty without one. */
+struct reader reader_of_names(const struct dict *reply, void **ret_copy) nowait;
 /* A name of a directory entry: -EBADMSG also for "", "." and ".." and with a slash. */
 must_check int reader_name(struct reader *r, const char **ret_name) nowait;
 void writer_extents(struct writer *w, const struct extents *extents) nowait;

@@ -79,15 +79,13 @@ static bool names_have(const struct tree_names *names, const gfid_t *parent, con
     return false;
 }
 
-static int names_decode(const struct dict_value *value, struct tree_names *names)
+static int names_decode(const struct dict *reply, struct tree_names *names)
 {
-    AUTO_FREE void *copy = value && value->data ? malloc(value->bytes + 1) : NULL;
-    struct reader r = reader_of(copy, copy ? value->bytes : 0);
+    AUTO_FREE void *copy = NULL;
+    struct reader r = reader_of_names(reply, &copy);
     const char *name;
     gfid_t parent;
 
-    if (copy)
-        memcpy(copy, value->data, value->bytes);
     while (reader_gfid(&r, &parent) == 0 && reader_name(&r, &name) == 0) {
         if (names_have(names, &parent, name))
             continue;
@@ -109,7 +107,7 @@ static int names_fetch(struct graph *graph, const gfid_t *gfid, struct tree_name
 
     tree_names_fini(names);
     if (ret >= 0)
-        ret = names_decode(dict_get(out.dict, NAMES_XATTR), names);
+        ret = names_decode(out.dict, names);
     getxattr_reply_fini(&out);
     return ret == -ESTALE ? -ENOENT : ret;
 }
@@ -127,7 +125,7 @@ static int names_gather(struct graph *graph, const gfid_t *gfid, struct tree_nam
         struct getxattr_reply out = { 0 };
         if (graph->xlators[i]->child_count == 0 &&
             fop_getxattr(graph->xlators[i], &call, &in, &out) >= 0)
-            ret = names_decode(dict_get(out.dict, NAMES_XATTR), names);
+            ret = names_decode(out.dict, names);
         getxattr_reply_fini(&out);
     }
     graph_leave(graph);

@@ -189,6 +189,8 @@ void heal_links(struct cluster *cluster, const gfid_t *gfid);
 /* Names in the root directory that belong to one brick and are not replicated. */
 bool heal_name_is_private(const struct heal *dir, const char *name) nowait;
 bool heal_is_parking(const struct heal *heal) nowait;
+/* Whether a path on a brick leads through the parking directory. */
+bool heal_path_is_parked(const char *path) nowait;
 /* Removes a name of the locked and inspected inode from one brick. */
 must_check int heal_remove_name(const struct heal_lock *placement, unsigned brick,
                                 struct inode *parent, const char *name);

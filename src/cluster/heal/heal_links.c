@@ -4,7 +4,6 @@
 
 #include "cluster/heal/heal_daemon.h"
 #include "cluster/links.h"
-#include "fop/cluster_keys.h"
 #include "fop/journal.h"
 #include "fop/keys.h"
 
@@ -24,7 +23,7 @@ static bool is_removed(struct heal *dir)
         return false;
     for_each_brick(i, present) {
         AUTO_FREE char *path = heal_path(dir, i);
-        if (!path || strncmp(path + 1, PARKING_PREFIX "-", sizeof(PARKING_PREFIX)) != 0)
+        if (!path || !heal_path_is_parked(path))
             return false;
     }
     return true;
@@ -55,11 +54,8 @@ static void names_heal(struct heal *file, unsigned brick)
     if (heal_send(file, BRICK_BIT(brick), FOP_GETXATTR, getxattr, .inode = file->inode,
                   .name = NAMES_XATTR) < 0)
         return;
-    const struct dict_value *value = dict_get(heal_reply(file, brick)->getxattr.dict, NAMES_XATTR);
-    AUTO_FREE void *records = value && value->data ? malloc(value->bytes + 1) : NULL;
-    if (!records)
-        return;
-    struct reader reader = reader_of(memcpy(records, value->data, value->bytes), value->bytes);
+    AUTO_FREE void *records = NULL;
+    struct reader reader = reader_of_names(heal_reply(file, brick)->getxattr.dict, &records);
     const char *name;
     gfid_t parent;
 

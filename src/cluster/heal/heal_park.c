@@ -32,6 +32,16 @@ bool heal_is_parking(const struct heal *heal)
 
 #define PARKING_NAME_SIZE (sizeof(PARKING_PREFIX) + UUID_TEXT_SIZE)
 
+bool heal_path_is_parked(const char *path)
+{
+    const size_t length = path[0] == '/' ? strcspn(path + 1, "/") : 0;
+    char name[PARKING_NAME_SIZE] = "";
+
+    if (length < sizeof(name))
+        memcpy(name, path + 1, length);
+    return is_parking_name(name);
+}
+
 static void parking_name(const struct heal *heal, char name[PARKING_NAME_SIZE])
 {
     char volume[UUID_TEXT_SIZE];

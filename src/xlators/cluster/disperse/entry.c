@@ -28,7 +28,7 @@ struct entry_txn {
     bool expects_no_link;  /* an UNLINK without a lookup, which the bricks may refuse */
     enum recent_link link; /* of the file that loses `name` */
     gfid_t needed;         /* that file, if its names must be healed first */
-    bool has_healed_names;
+    unsigned name_heals;
     struct inode *victim;           /* owned: a directory that the operation removes */
     struct claim claim[CLAIMS_MAX]; /* in gfid order, which is the order of locking */
     unsigned count;
@@ -252,11 +252,10 @@ static int begin(struct entry_txn *txn, const void *args)
 /* Removes a name that too few bricks accepted. Returns whether none has it any more. */
 static bool undo_creation(const struct entry_txn *txn, brick_set done)
 {
-    struct cluster_view view = txn->view;
+    const struct cluster_view view = view_as_healer(&txn->view);
     const struct rmdir_args dir = { .parent = txn->parent[0], .name = txn->name };
     const struct unlink_args file = { .parent = txn->parent[0], .name = txn->name };
 
-    view.call = (struct call){ .pid = PID_SELF_HEAL, .fail_fast = true };
     AUTO(fanout)
     fan = txn->op == FOP_MKDIR ? view_fanout(&view, done, FOP_RMDIR, &dir)
                                : view_fanout(&view, done, FOP_UNLINK, &file);
@@ -388,17 +387,16 @@ static int check_links(struct entry_txn *txn)
     const struct lookup_args in = { .parent = target_parent(txn),
                                     .name = txn->name,
                                     .xdata = xdata };
-    struct cluster_view view = txn->view;
+    const struct cluster_view view = view_as_healer(&txn->view);
     struct survey survey;
 
-    view.call = (struct call){ .pid = PID_SELF_HEAL, .fail_fast = true };
     AUTO(fanout) fan = xdata ? view_fanout(&view, view.members, FOP_LOOKUP, &in) : NULL;
     const struct link_counts counts = links_count(fan);
     if (!counts.keeping || !is_decodable(disperse, counts.keeping | absent))
         return fan ? 0 : -ENOMEM;
     survey_read(fan, counts.losing | counts.keeping, &survey);
     const brick_set current = survey_current(disperse, &survey) ?: survey.known;
-    const brick_set counted = txn->has_healed_names && !survey_dirty(&survey, 1) ? absent : 0;
+    const brick_set counted = txn->name_heals > 0 && !survey_dirty(&survey, 1) ? absent : 0;
     if (survey.type != S_IFREG || survey.linkto || !(current & counts.losing) ||
         is_decodable(disperse, (current & counts.keeping) | counted))
         return 0;
@@ -447,6 +445,22 @@ static int run(struct entry_txn *txn, const void *args, void *reply)
     return result;
 }
 
+/* Whether a removal that has met a hard link gets another attempt. */
+static bool prepare_retry(struct entry_txn *txn, int error)
+{
+    const gfid_t needed = txn->needed;
+
+    if (gfid_is_null(&needed) && !(error == -EMLINK && txn->expects_no_link))
+        return false;
+    leave_claims(txn);
+    txn->expects_no_link = false;
+    txn->needed = gfid_null;
+    if (!gfid_is_null(&needed))
+        return links_heal_for_removal(&txn->disperse->cluster, &needed, ++txn->name_heals);
+    moves_note_some_link(txn->disperse);
+    return true;
+}
+
 int disperse_entry(struct disperse *disperse, struct call *call, enum fop op, const void *args,
                    void *reply)
 {
@@ -469,22 +483,10 @@ int disperse_entry(struct disperse *disperse, struct call *call, enum fop op, co
     if (creates_inode(op) && !dict_get(*fop_args_xdata(op, args), "gfid-req"))
         return -EPERM; /* the bricks would not agree on a gfid */
     txn.expects_no_link = op == FOP_UNLINK && !moves_have_recent_link(disperse);
-    int ret = begin(&txn, args) ?: run(&txn, args, reply);
-    if (ret == -EMLINK && txn.expects_no_link) {
-        leave_claims(&txn);
-        moves_note_some_link(disperse);
-        txn.expects_no_link = false;
+    int ret;
+    do
         ret = begin(&txn, args) ?: run(&txn, args, reply);
-    }
-    for (unsigned attempt = 1; !gfid_is_null(&txn.needed); attempt++) {
-        leave_claims(&txn);
-        if (!links_heal_for_removal(&disperse->cluster, &txn.needed, attempt))
-            break;
-        txn.needed = gfid_null;
-        txn.has_healed_names = true;
-        txn.expects_no_link = false;
-        ret = begin(&txn, args) ?: run(&txn, args, reply);
-    }
+    while (prepare_retry(&txn, ret));
     if (op == FOP_LINK)
         moves_note_link(disperse, link);
     leave_claims(&txn);

@@ -106,14 +106,6 @@ static int begin(struct txn *txn, struct call *call, enum fop op, const struct e
     return txn_begin(txn, call);
 }
 
-static struct cluster_view internal_view(const struct txn *txn)
-{
-    struct cluster_view view = txn->view;
-
-    view.call = (struct call){ .pid = PID_SELF_HEAL, .fail_fast = true };
-    return view;
-}
-
 static const struct replica_burst *burst_of(const struct txn *txn, const struct inode *inode)
 {
     const struct claim *claim = txn->claim;
@@ -164,7 +156,7 @@ static int align_name(struct txn *txn, struct inode *parent, const char *name)
 
     if (!awaits_healing(txn, parent))
         return 0;
-    const struct cluster_view view = internal_view(txn);
+    const struct cluster_view view = view_as_healer(&txn->view);
     const struct locked_dir dir = { &view, parent, burst->sources, burst->was_dirty };
     int ret = names_reconcile(&dir, name, &agreeing);
     return ret < 0 ? ret : txn_settle(txn, agreeing);
@@ -175,7 +167,7 @@ static int align_name(struct txn *txn, struct inode *parent, const char *name)
 static int align_victim(struct txn *txn)
 {
     const struct replica_burst *burst = burst_of(txn, txn->victim);
-    const struct cluster_view view = internal_view(txn);
+    const struct cluster_view view = view_as_healer(&txn->view);
     const brick_set sources = view.members & burst->sources;
     const struct locked_dir dir = { &view, txn->victim, sources, burst->was_dirty };
     brick_set failed = 0;
@@ -209,14 +201,14 @@ static void note_created(struct txn *txn, const struct iatt *stat)
         delta.pending[i][MARK_ENTRY] = is_dir;
     }
     /* If this fails, self-heal sets the same marks when it creates the name. */
-    const struct cluster_view view = internal_view(txn);
+    const struct cluster_view view = view_as_healer(&txn->view);
     fanout_free(marks_fanout(&view, view.members, inode, &delta));
 }
 
 /* Removes a name that too few bricks accepted. */
 static void undo_creation(struct txn *txn, enum fop op, const struct entries *entries)
 {
-    const struct cluster_view view = internal_view(txn);
+    const struct cluster_view view = view_as_healer(&txn->view);
     const struct rmdir_args dir = { .parent = entries->parent[0], .name = entries->name[0] };
     const struct unlink_args file = { .parent = entries->parent[0], .name = entries->name[0] };
     AUTO(fanout)
@@ -297,7 +289,7 @@ static int run_removal(struct txn *txn, const struct entries *entries, enum fop 
         return txn_run(txn, op, args, reply);
     if (txn->view.members != txn->rep->cluster.all || awaits_healing(txn, entries->parent[0]) ||
         awaits_healing(txn, entries->parent[last])) {
-        const struct cluster_view view = internal_view(txn);
+        const struct cluster_view view = view_as_healer(&txn->view);
         return stale_links_note_removal(&view, entries->parent[last], entries->name[last],
                                         &txn->needed)
                    ?: txn_run(txn, op, args, reply);
@@ -365,7 +357,7 @@ static int run_entry(struct txn *txn, const struct entries *entries, enum fop op
 static bool name_leads_to(const struct txn *txn, struct inode *parent, const char *name,
                           const struct iatt *wanted)
 {
-    const struct cluster_view view = internal_view(txn);
+    const struct cluster_view view = view_as_healer(&txn->view);
     const struct lookup_args in = { .parent = parent, .name = name };
     AUTO(fanout) fan = view_fanout(&view, view.members, FOP_LOOKUP, &in);
 

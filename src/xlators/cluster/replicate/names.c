@@ -142,7 +142,7 @@ static char *path_of_partial(struct replicate *rep, struct inode *inode, bool *r
         if (!path || path[0] != '/')
             continue;
         /* A parked copy is what a stale brick has left of a deleted file. */
-        *ret_is_parked = strncmp(path + 1, PARKING_PREFIX, strlen(PARKING_PREFIX)) == 0;
+        *ret_is_parked = heal_path_is_parked(path);
         if (!*ret_is_parked)
             return strdup(path);
     }

@@ -249,20 +249,10 @@ static void retry_unchecked(const struct txn *txn, struct fanout *fan, enum fop 
                             const void *args)
 {
     const brick_set refusing = layout_refusing(fan, op);
-    union fop_args again;
+    static const char *const checks[] = { "glusterfs.preop.parent.key", PARENT_LAYOUT_KEY, NULL };
 
-    if (!refusing || !is_viable(txn, legs_succeeded(fan)))
-        return;
-    AUTO(dict) xdata = dict_copy(*fop_args_xdata(op, args));
-    if (!xdata)
-        return;
-    dict_remove(xdata, "glusterfs.preop.parent.key");
-    dict_remove(xdata, PARENT_LAYOUT_KEY);
-    memcpy(&again, args, fop_info[op].args_size);
-    *fop_args_xdata(op, &again) = xdata;
-    view_fanout_more(&txn->view, fan, refusing, op, &again);
-    for_each_brick(i, refusing)
-        fan->leg[i].args = args;
+    if (refusing && is_viable(txn, legs_succeeded(fan)))
+        view_fanout_without(&txn->view, fan, refusing, op, args, checks);
 }
 
 /* If the operation may have changed a copy, dirty stays. If a source has refused it, the copies
