@@ -49,19 +49,19 @@ bool links_heal_for_removal(struct cluster *cluster, const gfid_t *gfid, unsigne
 }
 
 /* Whether a quorum may still have a name for the file that this brick has refused to delete. */
-static bool lives_on(const struct cluster_view *view, const struct fanout *fan, enum fop op,
-                     brick_set refusing)
+static bool may_live_on(const struct cluster_view *view, const struct fanout *fan, enum fop op,
+                        brick_set refusing)
 {
     const struct cluster *cluster = view->cluster;
     brick_set others = cluster->all & ~refusing;
     gfid_t gfid;
 
-    if (cluster->count < 3 || !cluster_is_quorum(cluster, others) ||
-        dict_get_gfid(*fop_reply_xdata(op, &fan->leg[bricks_first(refusing)].reply),
-                      UNLESS_NEEDED_KEY, &gfid) < 0)
+    if (cluster->count < 3 || !cluster_is_quorum(cluster, others))
         return false;
-    struct cluster_view internal = *view;
-    internal.call = (struct call){ .pid = PID_SELF_HEAL, .fail_fast = true };
+    if (dict_get_gfid(*fop_reply_xdata(op, &fan->leg[bricks_first(refusing)].reply),
+                      UNLESS_NEEDED_KEY, &gfid) < 0)
+        return true; /* the brick could not look at the file */
+    const struct cluster_view internal = view_as_healer(view);
     AUTO(inode) inode = inode_get(cluster->xl->graph->inodes, &gfid);
     const struct stat_args in = { .inode = inode };
     AUTO(fanout) stats = inode ? view_fanout(&internal, legs_succeeded(fan), FOP_STAT, &in) : NULL;
@@ -76,21 +76,10 @@ void links_complete_removal(const struct cluster_view *view, struct fanout *fan,
                             const void *args)
 {
     const brick_set refusing = legs_failed_with(fan, -ETOOMANYREFS);
-    union fop_args again;
+    static const char *const guard[] = { UNLESS_NEEDED_KEY, NULL };
 
-    if (!refusing)
-        return;
-    const void *sent = fan->leg[bricks_first(refusing)].args;
-    AUTO(dict) xdata = dict_copy(*fop_args_xdata(op, args));
-    if (!xdata || lives_on(view, fan, op, refusing)) {
-        for_each_brick(i, refusing)
-            fan->leg[i].ret = -EBUSY;
-        return;
-    }
-    dict_remove(xdata, UNLESS_NEEDED_KEY);
-    memcpy(&again, args, fop_info[op].args_size);
-    *fop_args_xdata(op, &again) = xdata;
-    view_fanout_more(view, fan, refusing, op, &again);
-    for_each_brick(i, refusing)
-        fan->leg[i].args = sent;
+    if (refusing && !may_live_on(view, fan, op, refusing))
+        view_fanout_without(view, fan, refusing, op, args, guard);
+    for_each_brick(i, legs_failed_with(fan, -ETOOMANYREFS))
+        fan->leg[i].ret = -EBUSY;
 }

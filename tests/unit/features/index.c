@@ -109,6 +109,8 @@ static int answer(struct fixture *fx, struct call *call, enum fop op, const void
     return child_answer;
 }
 
+static unsigned mark_byte = 3; /* of the value, which xattrop changes */
+
 /* Adds `delta` to a key of file n; the child says that `stored` is the result. */
 static int xattrop(struct fixture *fx, bool by_fd, uint32_t n, const char *key, uint8_t delta,
                    uint8_t stored)
@@ -118,11 +120,12 @@ static int xattrop(struct fixture *fx, bool by_fd, uint32_t n, const char *key, 
     AUTO(fd) fd = fd_new(inode, 2, 1);
     AUTO(dict) request = dict_new();
     AUTO(dict) result = dict_new();
-    uint8_t bytes[12] = { [3] = delta };
+    uint8_t bytes[12] = {};
     int ret;
 
+    bytes[mark_byte] = delta;
     check_equal(dict_set_bytes(request, key, bytes, 12), 0);
-    bytes[3] = stored;
+    bytes[mark_byte] = stored;
     check_equal(dict_set_bytes(result, key, bytes, 12), 0);
     fx->answer = answer;
     child_values = result;
@@ -578,15 +581,16 @@ static void blame_is_listed_by_the_brick_that_it_blames(void)
 }
 
 static unsigned lookups;
+static int lookup_error = -ENOENT;
 
 static int answer_lookups(struct fixture *fx, struct call *call, enum fop op, const void *args,
                            void *reply)
 {
     lookups += op == FOP_LOOKUP;
-    return answer(fx, call, op, args, reply);
+    return op == FOP_LOOKUP ? lookup_error : answer(fx, call, op, args, reply);
 }
 
-static unsigned lookups_of_a_guarded_unlink(struct fixture *fx)
+static int guarded_unlink(struct fixture *fx)
 {
     AUTO(inode) root = fixture_inode(fx, 1);
     AUTO(dict) xdata = dict_new();
@@ -595,12 +599,32 @@ static unsigned lookups_of_a_guarded_unlink(struct fixture *fx)
 
     check_equal(dict_set_int(xdata, UNLESS_NEEDED_KEY, 1), 0);
     fx->answer = answer_lookups;
-    lookups = 0;
-    check_equal(fop_unlink(fx->top, &call,
-                           &(struct unlink_args){ .parent = root, .name = "f", .xdata = xdata },
-                           &out), 0);
+    const int ret = fop_unlink(fx->top, &call,
+                               &(struct unlink_args){ .parent = root, .name = "f", .xdata = xdata },
+                               &out);
     unlink_reply_fini(&out);
+    return ret;
+}
+
+static unsigned lookups_of_a_guarded_unlink(struct fixture *fx)
+{
+    lookups = 0;
+    check_equal(guarded_unlink(fx), 0);
     return lookups;
+}
+
+static void a_removal_is_refused_if_the_marks_cannot_be_read(void)
+{
+    struct fixture *fx = index_new();
+
+    watched_folder = "xattrop";
+    child_answer = 0;
+    check_equal(xattrop(fx, false, 3, PENDING, 1, 1), 0);
+    lookup_error = -EIO;
+    check_equal(guarded_unlink(fx), -ETOOMANYREFS);
+    lookup_error = -ENOENT;
+    check_equal(guarded_unlink(fx), 0);
+    index_free(fx);
 }
 
 static void a_removal_reads_marks_only_while_a_brick_is_blamed(void)
@@ -609,6 +633,10 @@ static void a_removal_reads_marks_only_while_a_brick_is_blamed(void)
 
     watched_folder = "xattrop";
     child_answer = 0;
+    check_equal(lookups_of_a_guarded_unlink(fx), 0);
+    mark_byte = 2;
+    check_equal(xattrop(fx, false, 4, EC_DIRTY, 1, 1), 0); /* 2^40: only in use */
+    mark_byte = 3;
     check_equal(lookups_of_a_guarded_unlink(fx), 0);
     check_equal(xattrop(fx, false, 2, EC_DIRTY, 1, 1), 0); /* 2^32: outdated */
     check_equal(lookups_of_a_guarded_unlink(fx), 1);
@@ -682,6 +710,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(blame_is_listed_by_the_brick_that_it_blames, PLAIN_ONLY),
     FIBER_CASE(only_what_has_been_read_and_is_tracked_is_listed, PLAIN_ONLY),
     FIBER_CASE(a_removal_reads_marks_only_while_a_brick_is_blamed, PLAIN_ONLY),
+    FIBER_CASE(a_removal_is_refused_if_the_marks_cannot_be_read, PLAIN_ONLY),
     FIBER_CASE(a_reboot_is_flagged_before_the_brick_votes, PLAIN_ONLY),
     FIBER_CASE(a_mark_is_indexed_before_it_is_stored, ALL),
     FIBER_CASE(a_failed_mark_leaves_the_entry, REAL),

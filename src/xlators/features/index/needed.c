@@ -25,14 +25,15 @@ int needed_check(struct xlator *xl, enum fop op, const void *args, void *reply)
         .xdata = request,
     };
     struct lookup_reply out = {};
-    const bool is_needed = in.parent && in.name &&
-                           fop_lookup(first_child(xl), &(struct call){ .pid = PID_SELF_HEAL }, &in,
-                                      &out) >= 0 &&
-                           S_ISREG(out.stat.mode) && out.stat.nlink == 1 &&
+    struct call call = { .pid = PID_SELF_HEAL };
+    const int ret = in.parent && in.name ? fop_lookup(first_child(xl), &call, &in, &out) : -ENOENT;
+    const bool is_needed = ret >= 0 && S_ISREG(out.stat.mode) && out.stat.nlink == 1 &&
                            blames_show_stale(index, out.xdata);
     const gfid_t gfid = out.stat.gfid;
 
     lookup_reply_fini(&out);
+    if (ret < 0 && ret != -ENOENT && ret != -ESTALE)
+        return -ETOOMANYREFS; /* it may be needed: the client decides */
     if (!is_needed)
         return 0;
     struct dict **xdata = fop_reply_xdata(op, reply);
