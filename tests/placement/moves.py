@@ -451,11 +451,14 @@ def a_server_may_fail_during_the_last_pass(test, clinic):
 
 
 def a_long_last_pass_is_given_up(test, clinic):
-    """A client that mounts meanwhile waits too."""
+    """A client that mounts meanwhile waits too, once its command has returned."""
     def mount_and_write(_):
-        other = clinic.pool.mount("v")
-        pathlib.Path(other.dir, "late").write_bytes(b"late")
-        other.umount()
+        other = pathlib.Path(clinic.pool.dir, "late")
+        other.mkdir()
+        clinic.pool.client.run([harness.program_path("ours", "glusterfs"), "-s", "s1",
+                                "--volfile-id=v", f"-l{test.fresh_dir('late')}/log", str(other)])
+        (other / "late").write_bytes(b"late")
+        test.run(["umount", str(other)])
 
     disks, mount = create(clinic, "replica 3")
     files = placing.populate(mount.dir, 24, MIB // 8)
