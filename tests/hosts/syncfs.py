@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """What a mount has changed survives a power cut after syncfs, glusterfs --sync, or an unmount."""
-import ctypes
 import errno
 import mmap
 import os
@@ -15,18 +14,11 @@ sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import clinic as clinics
 import harness
 import power
+from harness import syncfs
 
 HELPER = pathlib.Path(__file__).resolve().parents[2] / "scripts/umount.fuse.glusterfs"
 HAS_FUSEBLK = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) >= (6, 18)
 SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB"}
-
-
-def syncfs(mount):
-    """Returns the errno. A child process would flush the open files by closing them."""
-    fd = os.open(mount.dir, os.O_RDONLY)
-    error = ctypes.CDLL(None, use_errno=True).syncfs(fd) and ctypes.get_errno()
-    os.close(fd)
-    return error
 
 
 class Scene:

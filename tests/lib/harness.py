@@ -541,6 +541,14 @@ def tail_of(output):
     return "\n".join(lines[-TAIL_LINES:])
 
 
+def syncfs(mount):
+    """Returns the errno. A child process would flush the open files by closing them."""
+    fd = os.open(mount.dir, os.O_RDONLY)
+    error = ctypes.CDLL(None, use_errno=True).syncfs(fd) and ctypes.get_errno()
+    os.close(fd)
+    return error
+
+
 def errno_of(function, *args):
     """What a call that should fail fails with; 0: it does not."""
     try:

@@ -35,7 +35,6 @@ class Mounted:
     def __init__(self, pool, volume):
         self.mount, self.count = moving.Mount(pool, volume=volume), 0
         self.program = moving.Program(pool.test)
-        self.meta = self.open(".meta", os.O_RDONLY)
 
     def run(self, line):
         if error := self.program.errno_of(line):
@@ -114,8 +113,9 @@ class File:
             self.frontend.close(fd)
 
     def check_mount(self):
-        self.test.equal(self.syncs(*[self.frontend.meta] * 2), [EIO, 0], "the mount hears once")
-        self.frontend.close(self.frontend.meta)
+        meta = self.frontend.open(".meta", os.O_RDONLY)
+        self.test.equal(self.syncs(meta, meta), [EIO, 0], "the mount hears once")
+        self.frontend.close(meta)
 
 
 def check_volume(test, fsync_first, syncfs_first, library):
@@ -123,8 +123,9 @@ def check_volume(test, fsync_first, syncfs_first, library):
         test.await_true(file.frontend.is_connected, "all bricks are connected", 90)
     fsync_first.check_descriptors()
     fsync_first.check_mount()
-    syncfs_first.check_mount()
+    test.equal(harness.syncfs(syncfs_first.frontend.mount), EIO, "syncfs hears")
     syncfs_first.frontend.mount.hand_over()
+    syncfs_first.check_mount()
     syncfs_first.check_descriptors()
     library.check_descriptors()
     library.frontend.api.fini(library.frontend.fs)

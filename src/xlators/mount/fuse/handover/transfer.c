@@ -39,6 +39,15 @@ static void connection_transfer(struct handover *state, struct fuse *fuse)
     handover_require(state, fuse->mountpoint && handover->command_device < count);
 }
 
+static void losses_transfer(struct handover *state, struct fuse *fuse)
+{
+    struct losses *losses = inode_table_losses(fuse->xl->graph->inodes);
+
+    handover_losses(state, losses);
+    if (state->version >= 5 && handover_number(state, fuse->meta_heard != losses->count))
+        fuse->meta_heard = losses->count - 1;
+}
+
 static void recoveries_transfer(struct handover *state, struct fuse *fuse)
 {
     struct crash_mount *own = &fuse->crash;
@@ -154,7 +163,7 @@ int fuse_handover_transfer(struct fuse *fuse, struct handover *state)
     tree_transfer(state, &fuse->tree);
     aliases_transfer(state, fuse);
     forgotten_transfer(state, &fuse->names, (uint64_t)fuse->options.file_handle_limit);
-    handover_losses(state, inode_table_losses(fuse->xl->graph->inodes));
+    losses_transfer(state, fuse);
     handover_require(state, !state->is_loading || state->offset == state->size);
     return state->error;
 }

@@ -205,6 +205,7 @@ struct fuse {
     struct names_mount names;
     struct crash_mount crash;
     transient struct changes changes;
+    _Atomic uint32_t meta_heard; /* the cursor of .meta into the losses of the mount */
     transient struct bell bell;
     transient struct coherence coherence;
     /* Released, but not yet without locks: who asks for one of these files waits. Under mutex. */

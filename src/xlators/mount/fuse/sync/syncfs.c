@@ -322,6 +322,9 @@ static int mount_sync(struct fuse *fuse, const struct request *req, uint64_t dea
     if (changes->are_taken)
         changes_sync(&sync);
     changes->are_taken = false;
+    /* Any ring of the bell, also by sync(2), gives the other cursor's losses to the kernel. */
+    if (req && req->in.opcode == FUSE_FSYNCDIR)
+        return losses_take(losses, &fuse->meta_heard) ?: sync.error;
     if (handover || !losses_are_unheard(losses))
         return sync.error;
     return is_heard(req) ? losses_take(losses, &losses->heard) : losses->error;
