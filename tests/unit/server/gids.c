@@ -106,12 +106,12 @@ static void only_those_who_ask_wait_for_the_name_service(void)
         check_equal(fgroup_start(&group, "asks", ask, &asking[i % USERS]), 0);
     }
     env_sleep(SLOW_MS / 3 * NS_PER_MS);
-    check_equal(questions, USERS); /* one for each user */
+    check_timed(questions == USERS); /* all at once */
     uint64_t begin_ns = env_now_ns();
     hop(pool_default(), nothing, NULL);
     check_timed(env_now_ns() - begin_ns < SLOW_MS / 3 * NS_PER_MS);
     fgroup_wait(&group, NULL, NULL);
-    check_equal(questions, USERS);
+    check_equal(questions, USERS); /* one for each user */
     fgroup_fini(&group);
     gids_cache_fini(&cache);
 }
