@@ -21,7 +21,6 @@ int losses_take(struct losses *losses, _Atomic uint32_t *cursor)
 
     if (*cursor == count || atomic_exchange(cursor, count) == count)
         return 0;
-    losses->heard = count;
     return losses->error ?: -EIO;
 }
 
@@ -46,8 +45,12 @@ void fd_owe_loss(struct fd *fd)
 int fd_take_loss(struct fd *fd)
 {
     struct losses *losses = &fd->inode->losses;
+    const uint32_t count = losses->count;
 
     if (fd->ignores_losses)
         return 0;
-    return losses_take(losses, fd->anonymous ? &losses->heard : &fd->losses_heard);
+    const int error = losses_take(losses, fd->anonymous ? &losses->heard : &fd->losses_heard);
+    if (error && !fd->anonymous)
+        losses->heard = count;
+    return error;
 }

@@ -16,7 +16,7 @@ struct inode;
 
 struct losses {
     _Atomic uint32_t count;
-    _Atomic uint32_t heard; /* the count that anybody has heard of: new cursors begin here */
+    _Atomic uint32_t heard; /* by any descriptor: new cursors begin here. A table's: by syncfs */
     _Atomic int error;      /* of the latest */
 };
 

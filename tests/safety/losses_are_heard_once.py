@@ -112,9 +112,9 @@ class File:
         for fd in fds:
             self.frontend.close(fd)
 
-    def check_mount(self):
+    def check_mount(self, error=EIO):
         meta = self.frontend.open(".meta", os.O_RDONLY)
-        self.test.equal(self.syncs(meta, meta), [EIO, 0], "the mount hears once")
+        self.test.equal(self.syncs(meta, meta), [error, 0], ".meta hears once")
         self.frontend.close(meta)
 
 
@@ -123,6 +123,10 @@ def check_volume(test, fsync_first, syncfs_first, library):
         test.await_true(file.frontend.is_connected, "all bricks are connected", 90)
     fsync_first.check_descriptors()
     fsync_first.check_mount()
+    fsync_first.frontend.mount.hand_over()
+    fsync_first.check_mount(0)
+    test.equal([harness.syncfs(fsync_first.frontend.mount) for _ in range(2)], [EIO, 0],
+               "syncfs hears once, after all others")
     test.equal(harness.syncfs(syncfs_first.frontend.mount), EIO, "syncfs hears")
     syncfs_first.frontend.mount.hand_over()
     syncfs_first.check_mount()

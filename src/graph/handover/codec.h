@@ -15,7 +15,7 @@
 #include "core/uuid.h"
 
 enum {
-    HANDOVER_VERSION = 5,     /* raise it with any change, and test `version` for new fields */
+    HANDOVER_VERSION = 5,     /* raise it once per release, and test `version` for new fields */
     HANDOVER_VERSION_MIN = 4, /* at most the previous release's */
     HANDOVER_WHY_SIZE = 256,
 };
