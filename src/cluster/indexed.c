@@ -39,13 +39,12 @@ int indexed_read(const struct cluster_view *view, brick_set bricks, uint32_t mos
     const uint32_t bytes = MIN(most * ENTRY_BYTES, (uint32_t)REPLY_BYTES_MAX);
     struct readdir_args in[CLUSTER_BRICKS_MAX];
     const void *args[CLUSTER_BRICKS_MAX];
-    struct cluster_view own = *view;
+    const struct cluster_view own = view_as_healer(view);
     int ret = 0;
 
     for_each_brick(i, bricks)
         if (!view->link[i].is_mortar)
             return -EOPNOTSUPP;
-    own.call = (struct call){ .pid = PID_SELF_HEAL, .fail_fast = true };
     AUTO(fanout) found = root ? view_fanout(&own, bricks, FOP_GETXATTR, &ask) : NULL;
     if (!found)
         return -ENOMEM;

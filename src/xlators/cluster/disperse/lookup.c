@@ -418,7 +418,7 @@ static int lookup_disputed(struct inquiry *inquiry, const struct lookup_args *in
 static bool is_denied(const struct inquiry *inquiry, brick_set lacking)
 {
     const struct disperse *disperse = inquiry->disperse;
-    struct cluster_view view = inquiry->view;
+    const struct cluster_view view = view_as_healer(&inquiry->view);
     struct survey survey;
 
     if (lacking == disperse->cluster.all)
@@ -427,7 +427,6 @@ static bool is_denied(const struct inquiry *inquiry, brick_set lacking)
         return false;
     AUTO(dict) xdata = survey_request(NULL);
     const struct stat_args in = { .inode = inquiry->in.lookup.parent, .xdata = xdata };
-    view.call = (struct call){ .pid = PID_SELF_HEAL, .fail_fast = true };
     AUTO(fanout) parents = xdata ? view_fanout(&view, lacking, FOP_STAT, &in) : NULL;
     survey_read(parents, legs_succeeded(parents), &survey);
     if (!survey_newest(disperse, &survey, PART_CONTENTS))
