@@ -10,6 +10,7 @@ import pathlib
 import random
 import re
 import sys
+import time
 
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import cluster
@@ -40,6 +41,20 @@ def compounds(test, volume, kind):
     return brick_counter(test, volume, "compounds." + kind)
 
 
+def carried_checksums(test, volume, prefix, files):
+    """None if a sync on the host or a pause may have come between a create and its write."""
+    rings = counter(volume.mounts[0].statedump(), "sync_rings")
+    before, longest_s = brick_counter(test, volume, "carried_write_steps"), 0
+    for number in range(files):
+        began = time.monotonic()
+        harness.write_text(f"{volume.dir}/{prefix}{number}", "new")
+        longest_s = max(longest_s, time.monotonic() - began)
+    volume.await_healed()
+    count = brick_counter(test, volume, "carried_write_steps") - before
+    is_disturbed = longest_s > 0.5 or rings != counter(volume.mounts[0].statedump(), "sync_rings")
+    return None if count < files and is_disturbed else count
+
+
 def small_files_take_their_locks_along(test, pool):
     volume = healing.Replicas(pool, "files", "replica 3")
     paths = [f"{volume.dir}/f{number}" for number in range(10)]
@@ -51,11 +66,9 @@ def small_files_take_their_locks_along(test, pool):
         volume.await_healed()
         test.check(compounds(test, volume, kind) >= len(paths), f"each {kind} carries its lock")
     test.check(compounds(test, volume, "XATTROP") >= len(paths), "marks go with their unlocks")
-    for path in paths:      # spares: a sync or a pause before the first write ends the fast path
-        harness.write_text(path + "-spare", "new")
-    volume.await_healed()
-    test.check(brick_counter(test, volume, "carried_write_steps") >= len(paths),
-               "a new file's first write stores its checksums on its own worker")
+    counts = (carried_checksums(test, volume, f"round{number}-", 10) for number in range(20))
+    test.equal(next((count for count in counts if count is not None), None), 10,
+               "first writes that store their checksums on their own worker")
     volume.stop()
 
 
