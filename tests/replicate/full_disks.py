@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """One full brick causes no error. When all are full, writes fail with ENOSPC, synced data stays
 intact and deleting works."""
+import concurrent.futures
 import errno
 import os
 import sys
@@ -55,6 +56,26 @@ def bricks_are_full(volume, full, data):
     volume.check_healed()
 
 
+def a_second_brick_fails(volume, disk):
+    """The full brick cannot create what it has missed. ESTALE would say that it was deleted."""
+    test, root = volume.test, volume.dir
+    with volume.outage(0):
+        os.mkdir(root + "/missed")
+        write_synced(root + "/missed/file", b"data")
+        disk.fill()
+    fd = os.open(root + "/missed/file", os.O_RDWR | os.O_SYNC)
+    with volume.outage(1), concurrent.futures.ThreadPoolExecutor(4) as threads:
+        errors = threads.map(lambda call: harness.errno_of(*call), [
+            (os.pwrite, fd, b"more", 0), (os.fchmod, fd, 0o600), (os.mkdir, root + "/missed/new"),
+            (os.rename, root + "/old", root + "/missed/old")])
+        test.equal(list(errors), [errno.ENOTCONN] * 4, "the errors of changes")
+    os.close(fd)
+    disk.empty()
+    test.equal(healing.read(root + "/missed/file"), b"data", "the file after the outage")
+    volume.command("heal")
+    volume.check_healed()
+
+
 def run(test):
     data = test.random.randbytes(3 * MIB)
     with test.step("set up", LIMIT_S):
@@ -64,6 +85,8 @@ def run(test):
                                   bricks=[disk.brick for disk in all_disks])
     with test.step("one brick is full", LIMIT_S):
         one_brick_is_full(volume, all_disks[0], data)
+    with test.step("a second brick fails", LIMIT_S):
+        a_second_brick_fails(volume, all_disks[0])
     for count in (2, 3):
         with test.step(f"{count} bricks are full", LIMIT_S):
             bricks_are_full(volume, all_disks[:count], data)

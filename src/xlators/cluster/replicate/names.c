@@ -192,3 +192,17 @@ int names_check_partial(struct replicate *rep, struct inode *inode)
     }
     return -ESTALE;
 }
+
+bool names_is_stranded(struct replicate *rep, struct inode *inode)
+{
+    bool is_parked;
+    AUTO_FREE char *path = inode ? path_of_partial(rep, inode, &is_parked) : NULL;
+
+    if (!path || path_follow(rep, path, inode) == -ESTALE)
+        return false;
+    const struct cluster_view view = view_internal(&rep->cluster, PID_SELF_HEAL);
+    const struct stat_args in = { .inode = inode };
+    AUTO(fanout) fan = view_fanout(&view, view.members, FOP_STAT, &in);
+
+    return legs_succeeded(fan) && !cluster_is_quorum(&rep->cluster, legs_succeeded(fan));
+}

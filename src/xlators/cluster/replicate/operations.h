@@ -92,6 +92,8 @@ must_check int names_reconcile(const struct locked_dir *dir, const char *name,
 bool names_restore(struct replicate *rep, struct inode *inode);
 /* The same, but fails with -ESTALE only if the copies are what is left of a deleted file. */
 must_check int names_check_partial(struct replicate *rep, struct inode *inode);
+/* Whether the inode has not been deleted, but too few connected bricks have it or can create it. */
+bool names_is_stranded(struct replicate *rep, struct inode *inode);
 /* Of these replies to LOOKUP, the one with the latest ctime. */
 unsigned names_newest(const struct fanout *fan, brick_set holders) nowait;
 

@@ -121,6 +121,18 @@ static replicate_fn *const handlers[FOP_COUNT] = {
     [FOP_FLUSH] = replicate_lock,
 };
 
+/* ESTALE says that an inode has been deleted. But with one brick away, a full brick that has missed
+ * the inode's creation causes that error too. */
+static bool lacks_quorum_for(struct replicate *rep, enum fop op, const void *args)
+{
+    struct inode *target = op == FOP_RENAME ? ((const struct rename_args *)args)->newparent
+                           : op == FOP_LINK ? ((const struct link_args *)args)->newparent
+                                            : NULL;
+
+    return op != FOP_LOOKUP && cluster_connected(&rep->cluster) != rep->cluster.all &&
+           (names_is_stranded(rep, fop_subject(op, args)) || names_is_stranded(rep, target));
+}
+
 /* An operation that changes nothing is simply tried again when it loses its bricks. Transactions
  * decide that themselves. */
 static int replicate_any(struct xlator *xl, struct call *call, enum fop op, const void *args,
@@ -134,6 +146,8 @@ static int replicate_any(struct xlator *xl, struct call *call, enum fop op, cons
         xlator_wake_children(xl);
         standings_update(&rep->cluster);
         int ret = handlers[op](rep, call, op, args, reply);
+        if (ret == -ESTALE && lacks_quorum_for(rep, op, args))
+            ret = -ENOTCONN;
         if (ret != -ENOTCONN || fop_info[op].modifies != MODIFIES_NOTHING ||
             !cluster_may_repeat(&rep->cluster, op, args, &retry))
             return ret;
