@@ -125,6 +125,8 @@ def check_volume(test, fsync_first, syncfs_first, library):
     fsync_first.check_mount()
     fsync_first.frontend.mount.hand_over()
     fsync_first.check_mount(0)
+    test.await_true(lambda: fsync_first.frontend.mount.log().count("syncfs waits for") == 2,
+                    "the new holder's test, during which a report may be repeated")
     test.equal([harness.syncfs(fsync_first.frontend.mount) for _ in range(2)], [EIO, 0],
                "syncfs hears once, after all others")
     test.equal(harness.syncfs(syncfs_first.frontend.mount), EIO, "syncfs hears")
