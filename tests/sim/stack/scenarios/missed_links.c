@@ -4,6 +4,7 @@
 #include "fop/compound.h"
 #include "fop/fop_codec.h"
 #include "fop/fragments.h"
+#include "fop/keys.h"
 #include "steps.h"
 
 /* By the seed: the volume, which bricks fail, and how and when the name goes. */
@@ -90,6 +91,17 @@ static void write_into_second_outage_and_crash(const struct story *story)
     env_sleep(2 * LINK_UNSYNCED_NS); /* after a recent link, a lookup would recover the file */
 }
 
+/* As a brick refuses if it cannot read the file's marks. */
+static int refuse_without_gfid(struct xlator *xl, struct call *call, enum fop op, const void *args,
+                               void *reply)
+{
+    const int ret = request_serve(xl, call, op, args, reply);
+
+    if (ret == -ETOOMANYREFS)
+        dict_remove(*fop_reply_xdata(op, reply), UNLESS_NEEDED_KEY);
+    return ret;
+}
+
 static void write_in_second_outage_and_remove(const struct story *story, unsigned dir,
                                               bool may_be_refused)
 {
@@ -102,9 +114,11 @@ static void write_in_second_outage_and_remove(const struct story *story, unsigne
     sleep_ms(chance(2) * 3000);
     if (!story->removes_in_outage)
         each_brick(boot_brick, story->late, story->failing);
+    request_hook = chance(2) ? refuse_without_gfid : NULL;
     const uint64_t began_ns = env_now_ns();
     const int ret = story->replaces ? name_rename(&first, dir, NAME_C, dir, NAME_A)
                                     : name_remove(&first, dir, NAME_A);
+    request_hook = NULL;
     must(ret == -EBUSY && may_be_refused ? 0 : ret, "remove");
     if (env_now_ns() - began_ns > NS_PER_S)
         wrong("unavailable: the removal has waited for an absent brick");
