@@ -740,7 +740,7 @@ int mount_rename(struct mount *mount, const char *from, const char *to, uint32_t
     const struct rename_args in = {
         .oldparent = root, .newparent = root, .oldname = from, .newname = to, .xdata = xdata
     };
-    if (dict_set_int(xdata, RENAME_FLAGS_KEY, flags) < 0)
+    if (flags && dict_set_int(xdata, RENAME_FLAGS_KEY, flags) < 0)
         wrong("no memory");
     struct rename_reply out = { 0 };
     int ret = fop_rename(mount->graph->top, &mount->call, &in, &out);

@@ -297,6 +297,29 @@ static void open_file_survives_its_removal(void)
     on(HOLDER, read_open_file, fd);
 }
 
+static void remove_and_miss(void *unused)
+{
+    struct mount *mount = client_self();
+    struct iatt stat;
+
+    (void)unused;
+    must(mount_lookup(mount, "old", &stat), "look up the file");
+    must(world_seed / 2 % 2 ? mount_rename(mount, "old", "new", 0) : mount_unlink(mount, "old"),
+         "remove the name");
+    brick_hook = count_stats_of_entries;
+    if (mount_lookup(mount, "old", &stat) != -ENOENT)
+        wrong("the name is still there");
+}
+
+static void name_that_the_client_removed_is_missed_without_a_request(void)
+{
+    on(WRITER, write_file, "old");
+    env_sleep(5 * NS_PER_S); /* for replicate's delayed unlocks */
+    on(HOLDER, remove_and_miss, NULL);
+    if (requests > 0)
+        wrong("%u requests reached a brick", requests);
+}
+
 #define SCENARIO(fn, seeds)                                                                        \
     {                                                                                              \
 #fn, fn, seeds                                                                             \
@@ -314,6 +337,7 @@ static const struct scenario {
     SCENARIO(listing_answers_the_stats_that_follow, 6),
     SCENARIO(misses_list_a_directory_only_while_that_pays, 2),
     SCENARIO(open_file_survives_its_removal, 16),
+    SCENARIO(name_that_the_client_removed_is_missed_without_a_request, 4),
 };
 static const struct scenario *current;
 

@@ -160,12 +160,22 @@ static const struct iatt *parent_stat(const struct change *change, unsigned inde
     }
 }
 
+/* Other xdata may keep a name although the request succeeds. These two keys only make it fail. */
+static bool is_plain_removal(const struct change *change)
+{
+    const struct dict *xdata = *fop_args_xdata(change->op, change->args);
+    const uint32_t guards = (dict_get(xdata, UNLESS_NEEDED_KEY) != NULL) +
+                            (dict_get(xdata, UNLESS_LINKED_KEY) != NULL);
+
+    return dict_count(xdata) == guards;
+}
+
 /* NULL: the name is gone. The null gfid: the reply does not tell. */
 static const gfid_t *meaning_of(const struct change *change, unsigned index, const gfid_t *victim)
 {
     const struct iatt *stat = fop_reply_stat(change->op, change->reply);
 
-    if (change->footprint->removes && dict_count(*fop_args_xdata(change->op, change->args)))
+    if (change->footprint->removes && !is_plain_removal(change))
         return &gfid_null;                      /* it may be conditional, or an exchange */
     if (change->op == FOP_RENAME && index == 0) /* two names of one inode both stay */
         return gfid_equal(victim, &stat->gfid) ? &gfid_null : NULL;
@@ -173,11 +183,10 @@ static const gfid_t *meaning_of(const struct change *change, unsigned index, con
 }
 
 /* The kernel drops its entry after that, and keeps none for the missing name. A translator's own
- * removals, as of a linkto file, have xdata. */
+ * removals, as of a linkto file, are not plain. */
 static bool is_applications_unlink(const struct change *change)
 {
-    return change->op == FOP_UNLINK && change->req->call->pid >= 0 &&
-           !dict_count(*fop_args_xdata(change->op, change->args));
+    return change->op == FOP_UNLINK && change->req->call->pid >= 0 && is_plain_removal(change);
 }
 
 static void follow_name_locked(const struct change *change, unsigned index, const gfid_t *victim)
