@@ -154,8 +154,8 @@ class Clinic:
             print(text)
         return text
 
-    def await_report(self, is_wanted, what):
-        due = time.monotonic() + LIMIT_S
+    def await_report(self, is_wanted, what, limit_s=LIMIT_S):
+        due = time.monotonic() + limit_s
         while not (is_prompt(report := self.report()) and is_wanted(report)):
             if time.monotonic() > due:
                 raise harness.Failed(f"not seen: {what}\n{self.screen()}")
@@ -168,7 +168,7 @@ class Clinic:
         return self.await_report(lambda r: r["status"] == "healthy" and not r["findings"],
                                  "a healthy pool without findings")
 
-    def see(self, code, status, subject=None, text="", provoke=lambda: None):
+    def see(self, code, status, subject=None, text="", provoke=lambda: None, limit_s=LIMIT_S):
         """status None: any; see also status_of. `provoke` runs until the finding is there."""
         def matches(report):
             return [one for one in report["findings"] if one["code"] == code
@@ -176,7 +176,7 @@ class Clinic:
 
         report = self.await_report(
             lambda r: status in (None, r["status"], status_of(r)) and matches(r) or provoke(),
-            f"{code} in a pool that is {status or 'in any state'}")
+            f"{code} in a pool that is {status or 'in any state'}", limit_s)
         if self.test.args.verbose:
             self.screen()
         return matches(report)[0]

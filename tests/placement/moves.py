@@ -578,7 +578,7 @@ def a_briefly_full_target_still_takes_the_brick(test, clinic):
     await_stage(test, clinic.here, COPYING)
     test.require(os.path.ismount(new.dir), "a disk of the test's own")
     test.run(["fallocate", "-l", str(shutil.disk_usage(new.dir).free - 4 * MIB), new.dir + "/fill"])
-    clinic.see("PLAN_WAITING", None, text="run out of space")
+    clinic.see("PLAN_WAITING", None, text="run out of space", limit_s=placing.LIMIT_S)
     os.unlink(new.dir + "/fill")
     placing.await_plan(clinic.here)
     test.equal(placing.bricks(clinic.here, "v")[:2], old[:2], "the other bricks")

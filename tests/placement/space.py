@@ -104,7 +104,7 @@ def a_plan_that_cannot_move_files_ends_or_says_so(test, clinic):
     placing.await_plan(here)
     clinic.see("REBALANCE_FAILED", "degraded")
     here.gluster("pool", "drain", disks[0].name)
-    clinic.see("PLAN_WAITING", None, text="could not be moved")
+    clinic.see("PLAN_WAITING", None, text="could not be moved", limit_s=placing.LIMIT_S)
     here.gluster("pool", "balance", "stop")
     placing.check_files(here, "v", mount.dir, files, 3)
     clear(clinic, mount)
@@ -157,7 +157,7 @@ def a_reused_former_brick_is_an_orphan(test, clinic):
     old = placing.bricks(here, "v")[2]
     Disk(clinic.pool[2]).add()
     here.gluster("pool", "drain", disks[2].name)
-    clinic.see("FORMER_BRICKS", None, disks[2].name)
+    clinic.see("FORMER_BRICKS", None, disks[2].name, limit_s=placing.LIMIT_S)
     here.gluster("volume", "create", "rescue", old, "force")
     here.gluster("volume", "delete", "rescue")
     clinic.see("ORPHANED_BRICKS", None, disks[2].name)
@@ -207,7 +207,7 @@ def a_brick_inside_a_former_one_is_kept(test, clinic):
     old = placing.bricks(here, "v")[2]
     Disk(clinic.pool[2]).add()
     here.gluster("pool", "drain", disks[2].name)
-    clinic.see("FORMER_BRICKS", None, disks[2].name)
+    clinic.see("FORMER_BRICKS", None, disks[2].name, limit_s=placing.LIMIT_S)
     alias = clinic.pool[2].dir + "/alias"
     os.symlink(old[3:], alias)
     here.gluster("volume", "create", "aliased", f"s3:{alias}/aliased", "force")
