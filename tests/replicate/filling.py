@@ -37,6 +37,8 @@ def store(root, files):
         with open(f"{root}/a/b/{name}", "wb", buffering=0) as file:
             file.write(data)
             os.fsync(file.fileno())
+    if os.path.ismount(root):   # else another test's sync heals names that a case keeps stale
+        subprocess.run(["sync", "-f", root], check=False)
 
 
 def volume_with(pool, name, files, volume_type="replica 3", **more):
@@ -406,6 +408,27 @@ def an_arbiter_does_not_contradict_an_accepted_brick(test, pool):
     end_with(test, volume, OLD)
 
 
+def a_decision_does_not_empty_a_file_that_the_brick_has_only_named(test, pool):
+    """Before the decision, a client gives that brick the arbiter's names."""
+    volume = volume_with(pool, "named", OLD, "replica 3 arbiter 1")
+    volume.command("heal", "disable")
+    with volume.outage(0):
+        store(volume.dir, NEW)
+    volume.await_daemon()
+    take_out(volume, 1)
+    for name, error in ("created", errno.ENOTCONN), ("deleted", errno.ENOENT):
+        test.equal(harness.errno_of(read, f"{volume.dir}/a/b/{name}"), error, "reading " + name)
+    test.equal(set(os.listdir(volume.bricks[0].dir + "/a/b")), set(NEW), "that brick's names")
+    volume.command("heal", "accept-brick", volume.bricks[0].name)
+    volume.command("heal", "enable")
+    restart(volume)
+    volume.await_true(lambda: "created" in volume.command("heal", "info", "split-brain"),
+                      "the file is listed")
+    test.equal(harness.errno_of(read, volume.dir + "/a/b/created"), errno.EIO, "reading it")
+    volume.command("heal", "split-brain", "latest-mtime", "/a/b/created")    # as health advises
+    end_with(test, volume, {name: OLD.get(name, NEW[name]) for name in NEW})
+
+
 def a_reset_does_not_discard_the_only_current_copy(test, pool):
     volume = volume_with(pool, "reset", OLD)
     current = volume.bricks[0]
@@ -679,6 +702,7 @@ CASES = (two_new_disks_do_not_outvote_the_old_one, a_backup_is_noticed_without_a
          pending_heals_keep_a_volume_from_being_renamed,
          swapped_disks_do_not_start, lost_bricks_are_dropped_only_after_a_decision,
          an_arbiter_does_not_contradict_an_accepted_brick,
+         a_decision_does_not_empty_a_file_that_the_brick_has_only_named,
          changes_made_after_a_decision_are_not_dropped_by_it,
          a_backup_without_its_handles_is_no_source,
          a_reset_keeps_a_copy_that_only_the_arbiter_vouches_for,
