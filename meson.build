@@ -7,6 +7,7 @@ project('mortar', 'c',
     default_options: [
         'c_std=gnu2x', # C23, as meson 1.0 calls it
         'warning_level=2', 'werror=true', 'buildtype=debugoptimized',
+        'b_pie=true',
         'b_ndebug=false', # assertions stay on, in release builds too
     ])
 
@@ -20,13 +21,24 @@ endif
 fs = import('fs')
 
 add_project_arguments('-D_GNU_SOURCE', '-D_FILE_OFFSET_BITS=64', language: 'c')
-add_project_arguments(cc.get_supported_arguments(
-    '-Wshadow', '-Wvla', '-Wno-error=maybe-uninitialized',
-    '-fzero-init-padding-bits=all', # or {0} would clear only the first member of a union
+# Without a probe: one fails silently if the environment's CFLAGS are meant for another compiler.
+add_project_arguments(
+    '-Wshadow', '-Wvla',
     '-fno-strict-aliasing', '-fno-omit-frame-pointer',
     '-fno-semantic-interposition', # nobody replaces our functions: they may be inlined
     '-fstack-clash-protection', # so that a fiber's overflow meets its guard pages
-), language: 'c')
+    '-fstack-protector-strong',
+    language: 'c')
+add_project_link_arguments('-Wl,-z,relro,-z,now', language: 'c')
+# glibc's checks need the optimizer, and hide accesses from the sanitizers.
+if get_option('optimization') != '0' and get_option('b_sanitize') == 'none'
+    add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=3', language: 'c')
+endif
+if cc.get_id() == 'gcc'
+    add_project_arguments('-Wno-error=maybe-uninitialized',
+        '-fzero-init-padding-bits=all', # or {0} would clear only the first member of a union
+        language: 'c')
+endif
 if cc.get_id() == 'clang' # only GCC's warnings stop a build
     add_project_arguments('-Wno-error', language: 'c')
 endif
