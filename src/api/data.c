@@ -468,7 +468,7 @@ static bool is_too_much(const struct deed *deed)
     bool overflows = deed->iov_count < 0 || deed->iov_count > IOVS_MAX;
 
     for (int i = 0; i < deed->iov_count && !overflows; i++)
-        overflows = add_overflows(bytes, deed->iov[i].iov_len, &bytes);
+        overflows = ckd_add(&bytes, bytes, deed->iov[i].iov_len);
     return overflows || bytes > INT64_MAX;
 }
 
@@ -496,7 +496,7 @@ int deed_check(const struct file *file, const struct deed *deed)
     if (is_too_much(deed) || (int64_t)deed->offset < 0 || (int64_t)deed->size < 0)
         return -EINVAL;
     if (deed->op == FOP_FALLOCATE || deed->op == FOP_DISCARD || deed->op == FOP_ZEROFILL)
-        return deed->size == 0 || add_overflows(deed->offset, deed->size, &end) ? -EINVAL : 0;
+        return deed->size == 0 || ckd_add(&end, deed->offset, deed->size) ? -EINVAL : 0;
     return deed_lacks_memory(deed) ? -EFAULT : 0;
 }
 

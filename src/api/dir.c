@@ -103,7 +103,7 @@ static void stat_of(struct guest *guest, const struct dirent_entry *entry, struc
         stat_fill(guest->volume, entry->stat, ret_stat);
     } else if (strcmp(entry->name, ".") == 0) {
         graph_enter(guest->volume->graph);
-        (void)!stat_get(guest, &spot, ret_stat); /* else it stays unknown */
+        (void)stat_get(guest, &spot, ret_stat); /* else it stays unknown */
         graph_leave(guest->volume->graph);
     }
 }

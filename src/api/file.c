@@ -422,7 +422,7 @@ void files_close(struct volume *volume, uint64_t until_ns)
         struct call call = { .pid = env_pid(), .deadline_ns = until_ns };
         if (place_close(file->handle)) {
             changes_wait_until(file, until_ns);
-            (void)!file_close(file, &call); /* there is nobody to be told */
+            (void)file_close(file, &call); /* there is nobody to be told */
         }
         place_leave(file->handle);
     }
@@ -466,7 +466,7 @@ static int64_t seek_end(struct guest *guest, off_t offset)
 
     if (ret < 0)
         return ret;
-    return add_overflows((int64_t)stat.size, offset, &end) || end < 0 ? -EINVAL : end;
+    return ckd_add(&end, (int64_t)stat.size, offset) || end < 0 ? -EINVAL : end;
 }
 
 static int64_t seek_far(struct guest *guest, off_t offset, int whence)

@@ -772,7 +772,7 @@ static void dump(void *arg)
 {
     struct volume *volume = arg;
 
-    (void)!statedump_write(volume->graph, volume->statedump_path, NULL, STATEDUMP_ALL, NULL);
+    (void)statedump_write(volume->graph, volume->statedump_path, NULL, STATEDUMP_ALL, NULL);
 }
 
 int glfs_sysrq(glfs_t *fs, char sysrq)

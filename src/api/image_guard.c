@@ -99,7 +99,7 @@ static int lock_finish(struct file *file, int ret)
 {
     ret = ret ?: image_offer(file->handle);
     if (ret < 0)
-        (void)!image_unlock(file->handle); /* else its close does that */
+        (void)image_unlock(file->handle); /* else its close does that */
     file->guard->is_locked = ret == 0;
     return ret;
 }
@@ -116,7 +116,7 @@ static void siblings_join(struct file *file)
 
     if (!holder)
         return;
-    (void)!lock_beside(file, holder); /* its next change tries again */
+    (void)lock_beside(file, holder); /* its next change tries again */
     place_leave(holder->handle);
 }
 

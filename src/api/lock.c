@@ -60,8 +60,8 @@ static int range_of(struct guest *guest, const struct flock *flock, struct lock 
 
     if (start < 0)
         return (int)start;
-    if (add_overflows(start, flock->l_start, &start) ||
-        (len < 0 && add_overflows(start, len, &start)))
+    if (ckd_add(&start, start, flock->l_start) ||
+        (len < 0 && ckd_add(&start, start, len)))
         return -EOVERFLOW;
     if (start < 0 || flock->l_type < F_RDLCK || flock->l_type > F_UNLCK)
         return -EINVAL;

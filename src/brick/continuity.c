@@ -24,7 +24,7 @@ static int state_encode(int root, int dir, int fd, bool is_clean, struct writer 
 
     if (ret < 0)
         return ret;
-    (void)!env_fstatat(root, CONTINUITY_GLUSTERFS_DIR, &theirs, 0); /* it may not exist */
+    (void)env_fstatat(root, CONTINUITY_GLUSTERFS_DIR, &theirs, 0); /* it may not exist */
     writer_u32(w, STATE_MAGIC);
     writer_u32(w, is_clean);
     writer_u64(w, own.st_ino);

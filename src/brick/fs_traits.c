@@ -58,7 +58,7 @@ static unsigned whole_record_bytes(int fd)
     const bool is_written = env_ftruncate(fd, 0) == 0 &&
                             env_pwritev(fd, &data, 1, RECORD_BYTES_MAX, 0) > 0;
 
-    (void)!env_lseek(fd, 0, SEEK_HOLE); /* it waits for the commit */
+    (void)env_lseek(fd, 0, SEEK_HOLE); /* it waits for the commit */
     if (!is_written || env_fstat(fd, &st) < 0 || st.st_blksize <= PAGE_BYTES ||
         st.st_blksize > RECORD_BYTES_MAX)
         return 0;
@@ -81,7 +81,7 @@ static void file_probe(int dir, struct fs_traits *traits)
                                         PROBE_BYTES) == -EOPNOTSUPP;
     AUTO_FD direct = env_openat(dir, PROBE_NAME, flags | O_DIRECT, 0);
     traits->lacks_direct_io = direct == -EINVAL;
-    (void)!env_unlinkat(dir, PROBE_NAME, 0); /* else the next start reuses it */
+    (void)env_unlinkat(dir, PROBE_NAME, 0); /* else the next start reuses it */
 }
 
 struct fs_traits fs_traits_probe(int root, int scratch)

@@ -25,7 +25,7 @@ static uint64_t id_of_cached_inode(int dir)
         return be64toh(id);
     env_random(&id, sizeof(id));
     if (env_fsetxattr(dir, MOUNT_XATTR, &id, sizeof(id), 0) == 0)
-        (void)!env_cached_flag_set(dir); /* else the next call returns another ID, which is safe */
+        (void)env_cached_flag_set(dir); /* else the next call returns another ID, which is safe */
     return be64toh(id);
 }
 

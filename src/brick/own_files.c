@@ -59,7 +59,7 @@ static int entry_remove(const char *name, void *arg)
         return 0;
     AUTO_FD below = env_openat(removal->dir, name, DIR_FLAGS, 0);
     if (below >= 0 && dir_names_each(below, entry_remove, &(struct removal){ below, "", "" }) == 0)
-        (void)!env_unlinkat(removal->dir, name, AT_REMOVEDIR); /* what stays only takes space */
+        (void)env_unlinkat(removal->dir, name, AT_REMOVEDIR); /* what stays only takes space */
     return 0;
 }
 
@@ -69,7 +69,7 @@ void own_dirs_remove(int root, const char *prefix, const char *except)
 
     assert(*prefix);
     if (own >= 0)
-        (void)!dir_names_each(own, entry_remove, &(struct removal){ own, prefix, except });
+        (void)dir_names_each(own, entry_remove, &(struct removal){ own, prefix, except });
 }
 
 ssize_t file_read_at(int fd, void *data, size_t bytes, uint64_t offset)

@@ -77,9 +77,9 @@ static void name_forget(struct search *search, const gfid_t *parent, const char 
     char xattr[GFID2PATH_NAME_SIZE], value[GFID2PATH_VALUE_SIZE], text[UUID_TEXT_SIZE];
 
     gfid2path_format(parent, name, xattr, value);
-    (void)!env_removexattr(search->file, xattr, true); /* not every name has a record */
+    (void)env_removexattr(search->file, xattr, true); /* not every name has a record */
     snprintf(value, sizeof(value), XATTR_PGFID "%s", gfid_format(parent, text));
-    (void)!env_removexattr(search->file, value, true);
+    (void)env_removexattr(search->file, value, true);
     search->is_done = env_listxattr(search->file, NULL, 0, true) <= PATH_RECORDS_LIST_BYTES;
 }
 

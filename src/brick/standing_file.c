@@ -150,7 +150,7 @@ int standing_check_place(int root, const char *brick_id)
         return strncmp(found, brick_id, sizeof(found) - 1) == 0 ? 0 : -EXDEV;
     /* A full or read-only disk must still start. */
     if (ret == -ENOENT && folders_make(root) == 0 && env_symlinkat(brick_id, root, PLACE_PATH) == 0)
-        (void)!folder_sync(root, BRICK_OWN_DIR);
+        (void)folder_sync(root, BRICK_OWN_DIR);
     return 0;
 }
 
@@ -370,20 +370,20 @@ int standing_check_history(int root, const char *volume_id, int64_t restored_epo
     if (bytes >= 0 && strncmp(found, volume_id, strlen(volume_id)) == 0 &&
         brick_has_contents(root) != 0)
         return -ESTALE;
-    (void)!env_unlinkat(root, HISTORY_PATH, 0); /* a full or read-only disk must still start */
+    (void)env_unlinkat(root, HISTORY_PATH, 0); /* a full or read-only disk must still start */
     if (env_symlinkat(wanted, root, HISTORY_PATH) == 0)
-        (void)!folder_sync(root, BRICK_OWN_DIR);
+        (void)folder_sync(root, BRICK_OWN_DIR);
     return 0;
 }
 
 int standing_discard(int root)
 {
-    (void)!place_forget(root); /* joining a set again does it too */
+    (void)place_forget(root); /* joining a set again does it too */
     int ret = env_unlinkat(root, FILE_PATH, 0);
 
     if (ret < 0)
         return ret == -ENOENT || ret == -ENOTDIR ? 0 : ret;
     if (env_unlinkat(root, BRICK_OWN_DIR, AT_REMOVEDIR) == 0) /* the brick has never run */
-        (void)!env_fremovexattr(root, MARKS_DIRTY_XATTR);
+        (void)env_fremovexattr(root, MARKS_DIRTY_XATTR);
     return 0;
 }

@@ -85,7 +85,7 @@ static inline const char *sums_table_path(const gfid_t *gfid, const char *suffix
 }
 
 /* A new salt voids all anchors of the brick at once. */
-static inline must_check int sums_salt_read(int dir, uint64_t *ret_salt)
+must_check static inline int sums_salt_read(int dir, uint64_t *ret_salt)
 {
     AUTO_FD fd = env_openat(dir, SUMS_SALT_FILE, O_RDONLY | O_CLOEXEC, 0);
     uint64_t stored = 0;

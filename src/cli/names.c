@@ -173,8 +173,7 @@ int number_parse(const char *text, uint64_t *ret_number)
     for (const char *at = text; *at; at++) {
         if (!isdigit((unsigned char)*at))
             return -EINVAL;
-        if (__builtin_mul_overflow(number, 10, &number) ||
-            add_overflows(number, (uint64_t)(*at - '0'), &number))
+        if (ckd_mul(&number, number, 10) || ckd_add(&number, number, (uint64_t)(*at - '0')))
             return -ERANGE;
     }
     *ret_number = number;

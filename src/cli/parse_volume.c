@@ -232,7 +232,7 @@ static enum order_next top_sizes_check(struct order *order, const struct top_siz
         return ORDER_SEND;
     if (!sizes->block_size || !sizes->blocks)
         return WRONG("Need to give both 'bs' and 'count'");
-    if (__builtin_mul_overflow(sizes->block_size, sizes->blocks, &bytes))
+    if (ckd_mul(&bytes, sizes->block_size, sizes->blocks))
         bytes = UINT64_MAX;
     if (bytes > TOP_BYTES_MAX)
         return WRONG("'bs * count' value %llu is greater than maximum allowed value of 10GB",

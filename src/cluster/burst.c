@@ -199,7 +199,7 @@ static enum burst_phase await_step(struct burst *burst)
         if (!admits_claims_locked(burst))
             fcond_wait(&burst->closer, mutex, "a burst's operations");
         else if (env_now_ns() < expiry_ns)
-            (void)!fcond_wait_until(&burst->closer, mutex, "a pause", expiry_ns);
+            (void)fcond_wait_until(&burst->closer, mutex, "a pause", expiry_ns);
         else
             move_locked(burst, burst->is_turn_wanted ? ON_TURN_OVER : ON_RETIRE);
     }
@@ -485,7 +485,7 @@ static void sweep(void *arg)
     HOLD(&cluster->mutex);
     while (cluster->burst_count > 0) {
         const uint64_t next_ns = sweep_locked(cluster);
-        (void)!fcond_wait_until(&cluster->sweep, &cluster->mutex, "delayed post-op", next_ns);
+        (void)fcond_wait_until(&cluster->sweep, &cluster->mutex, "delayed post-op", next_ns);
     }
     cluster->is_sweeping = false;
     fcond_wake_all(&cluster->burst_ended);

@@ -120,8 +120,8 @@ static void round_end(struct cluster *cluster, struct demand demand, unsigned gr
     cluster->keeper.is_refused = granted < demand.wanted;
     while (cluster->burst_count > 0 && !cluster->keeper.is_recalled && env_now_ns() < next_ns &&
            (!is_cooling || demand_count_locked(cluster).held))
-        (void)!fcond_wait_until(&cluster->keeper.wake, &cluster->mutex, "warm bursts",
-                                is_cooling ? env_now_ns() + COOLING_NS : next_ns);
+        (void)fcond_wait_until(&cluster->keeper.wake, &cluster->mutex, "warm bursts",
+                               is_cooling ? env_now_ns() + COOLING_NS : next_ns);
 }
 
 static void keep(void *cluster)

@@ -180,9 +180,9 @@ static void announce(void *arg)
     if (ret < 0)
         log_error(cluster->xl, ret, "bricks that return will not get the locks of open files");
     if (standings) /* without it, a sidelined brick stays in use */
-        (void)!fgroup_start(&helpers, "sideline", sideline_watch, cluster);
+        (void)fgroup_start(&helpers, "sideline", sideline_watch, cluster);
     if (cluster->ops->watch) /* without it, operations do its work */
-        (void)!fgroup_start(&helpers, "watch", cluster->ops->watch, cluster);
+        (void)fgroup_start(&helpers, "watch", cluster->ops->watch, cluster);
     for (int event; (event = next_announcement(cluster));) {
         unsigned count = bricks_count(cluster_connected(cluster));
         if (event != EVENT_CHILD_UP)

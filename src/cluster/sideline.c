@@ -239,8 +239,7 @@ static bool deadline_await(struct cluster *cluster, enum sideline_task *ret_task
         if (due_ns == UINT64_MAX) {
             fcond_wait(&cluster->changed, &cluster->mutex, "a sidelined brick");
         } else if (env_now_ns() < due_ns) {
-            (void)!fcond_wait_until(&cluster->changed, &cluster->mutex, "a sidelined brick",
-                                    due_ns);
+            (void)fcond_wait_until(&cluster->changed, &cluster->mutex, "a sidelined brick", due_ns);
         } else {
             *ret_task = due_ns == ask_ns                   ? TASK_CONSENT
                         : due_ns == sideline->locks_due_ns ? TASK_LOCKS

@@ -10,11 +10,13 @@
 #include <assert.h>
 #include <pthread.h>
 #include <stdbool.h>
+#include <stdckdint.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <unistd.h>
 
-#define must_check __attribute__((warn_unused_result))
+#define must_check [[nodiscard]]
 /* Never parks the fiber, and callers rely on it. Debug builds put such functions in one section
  * and abort when a fiber parks with one of them on its stack. */
 #ifdef CHECK_NOWAIT
@@ -23,6 +25,8 @@
 #define nowait
 #endif
 #define printf_like(fmt, args) __attribute__((format(printf, fmt, args)))
+/* Names the member that has the length of an open-ended array. Set it before the array is used. */
+#define counted_by(member) __attribute__((__counted_by__(member)))
 
 /* AUTO(x) declares a `struct x *` that AUTO_DEFINE's function ends at the end of the block. */
 #define AUTO(type) __attribute__((cleanup(type##_auto), unused)) struct type *
@@ -68,10 +72,9 @@ void hold_end(pthread_mutex_t **mutex) nowait;
     __attribute__((cleanup(hold_end), unused)) pthread_mutex_t *HOLD_CAT(held_, __LINE__) =        \
         (hold_begin(mutex_), (mutex_))
 
-#define ARRAY_SIZE(array) (sizeof(array) / sizeof((array)[0]))
+#define ARRAY_SIZE(array) countof(array)
 #define container_of(ptr, type, member)                                                            \
     ((type *)(void *)((char *)(ptr)-offsetof(type, member)))
-#define add_overflows(a, b, sum) __builtin_add_overflow(a, b, sum)
 /* Each argument is evaluated once, so these are no constant expressions. */
 #define MIN(a, b) CHOOSE(a, <, b, __COUNTER__)
 #define MAX(a, b) CHOOSE(a, >, b, __COUNTER__)

@@ -19,7 +19,7 @@ int child_await(pid_t pid, uint64_t until_ns)
     if (ret < 0)
         kill(getpgid(pid) == pid ? -pid : pid, SIGKILL);
     if (ret < 0 && watch >= 0)
-        (void)!env_poll(watch, POLLIN, env_now_ns() + NS_PER_S); /* it may hang in the kernel */
+        (void)env_poll(watch, POLLIN, env_now_ns() + NS_PER_S); /* it may hang in the kernel */
     const bool has_ended = waitpid(pid, &status, watch < 0 ? 0 : WNOHANG) == pid;
     return ret < 0 ? ret : has_ended ? status : -ECHILD;
 }

@@ -151,7 +151,7 @@ static int connection_drop(const struct nlmsghdr *reply, void *arg)
 
     *body = (struct inet_diag_req_v2){ ip->family, IPPROTO_TCP, .id = found->id };
     if (memcmp(found->id.idiag_src, ip->bytes, ip->size) == 0) /* or it times out */
-        (void)!netlink_call(NETLINK_SOCK_DIAG, &request, NULL, NULL);
+        (void)netlink_call(NETLINK_SOCK_DIAG, &request, NULL, NULL);
     return MNL_CB_OK;
 }
 
@@ -164,5 +164,5 @@ void env_ip_drop_connections(const struct env_ip *ip)
 
     *body = (struct inet_diag_req_v2){ ip->family, IPPROTO_TCP,
                                        .idiag_states = ~(1U << TCP_LISTEN) };
-    (void)!netlink_call(NETLINK_SOCK_DIAG, &request, connection_drop, &own);
+    (void)netlink_call(NETLINK_SOCK_DIAG, &request, connection_drop, &own);
 }

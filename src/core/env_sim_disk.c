@@ -280,7 +280,7 @@ static void node_touch(struct node *node, uint64_t size, uint64_t offset, uint64
         node->is_dirty = true;
         node->size = size;
     }
-    if (!bytes || add_overflows(offset, bytes, &end) || end > node->size)
+    if (!bytes || ckd_add(&end, offset, bytes) || end > node->size)
         end = node->size;
     for (uint64_t index = offset / PAGE_BYTES; index * PAGE_BYTES < end; index++) {
         if (page_is_saved(node, index))

@@ -102,7 +102,7 @@ static void pools_new(void)
     const unsigned wanted = MIN(MAX(env_processor_count(), (unsigned)STREAM_THREADS_MIN),
                                 (unsigned)STREAM_THREADS_MAX);
 
-    (void)!pool_new("bytes", MIN(env_processor_count(), (unsigned)JOB_THREADS_MAX), &job_pool);
+    (void)pool_new("bytes", MIN(env_processor_count(), (unsigned)JOB_THREADS_MAX), &job_pool);
     while (stream_thread_count < wanted &&
            pool_new("stream", 1, &stream_threads[stream_thread_count].pool) == 0)
         stream_thread_count++;

@@ -189,7 +189,7 @@ int option_parse_time_ns(const char *text, uint64_t *ret_ns)
         return -EINVAL;
     for (unsigned i = 0; i < ARRAY_SIZE(units); i++)
         if (strcmp(end, units[i].unit) == 0)
-            return __builtin_mul_overflow(value, units[i].ns, ret_ns) ? -EINVAL : 0;
+            return ckd_mul(ret_ns, value, units[i].ns) ? -EINVAL : 0;
     return -EINVAL;
 }
 

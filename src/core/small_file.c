@@ -58,7 +58,7 @@ void small_file_discard(const struct small_file *file)
     char name[PATH_MAX];
 
     if (draft_name(file, name) == 0)
-        (void)!env_unlinkat(file->dir, name, 0); /* or the next writer removes it */
+        (void)env_unlinkat(file->dir, name, 0); /* or the next writer removes it */
 }
 
 int small_file_stage(const struct small_file *file)

@@ -95,7 +95,7 @@ static void connections_await(struct service *service)
     json_auto_t *ignored = json_object();
     FLOCK(&service->work);
 
-    (void)!graph_ask(service->graph, "heal-progress", NULL, ignored);
+    (void)graph_ask(service->graph, "heal-progress", NULL, ignored);
 }
 
 static void serve_until_end(struct heal_graph *graph, int error)
@@ -112,7 +112,7 @@ static void serve_until_end(struct heal_graph *graph, int error)
         if (graph->role == HEAL_ROLE_HEALER || graph->refs > 0)
             fcond_wait(&graph->changed, mutex, "the volume's end");
         else if (env_now_ns() < idle_ns) /* late or woken, the same is checked */
-            (void)!fcond_wait_until(&graph->changed, mutex, "the next command", idle_ns);
+            (void)fcond_wait_until(&graph->changed, mutex, "the next command", idle_ns);
         else
             graph->is_ending = true;
     }

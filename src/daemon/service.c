@@ -682,7 +682,7 @@ static void service_stop(struct service *service)
     FLOCK(&service->work);
 
     if (service->is_running) /* it has no answer */
-        (void)!graph_ask(service->graph, WARM_RECALL_REQUEST, NULL, NULL);
+        (void)graph_ask(service->graph, WARM_RECALL_REQUEST, NULL, NULL);
     service->is_running = false;
     manager_free(manager_take(service));
     if (service->fuse)

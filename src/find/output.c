@@ -82,7 +82,7 @@ static void directories_make(char *path)
 {
     for (char *slash = path + 1; (slash = strchr(slash, '/')) != NULL; *slash++ = '/') {
         *slash = '\0';
-        (void)!env_mkdirat(AT_FDCWD, path, 0777); /* the open tells what is wrong */
+        (void)env_mkdirat(AT_FDCWD, path, 0777); /* the open tells what is wrong */
     }
 }
 
@@ -121,7 +121,7 @@ int output_write(const struct arguments *arguments, struct graph *graph, struct 
                       ?: env_renameat2(AT_FDCWD, draft, AT_FDCWD, path, 0);
         fclose(output.file);
         if (ret < 0 && !is_direct)
-            (void)!env_unlinkat(AT_FDCWD, draft, 0); /* it is of no use to anybody */
+            (void)env_unlinkat(AT_FDCWD, draft, 0); /* it is of no use to anybody */
     }
     if (ret < 0 && !*why)
         snprintf(why, FEED_WHY_SIZE, "cannot write %.300s: %s", arguments->outfile, strerror(-ret));

@@ -51,7 +51,7 @@ int session_remove(int dir, const char *session, const char *volume)
     int ret = dir_names_each(dir, file_remove, &dir) ?: env_unlinkat(own, volume, AT_REMOVEDIR);
 
     if (ret == 0)
-        (void)!env_unlinkat(all, session, AT_REMOVEDIR); /* it may have other volumes */
+        (void)env_unlinkat(all, session, AT_REMOVEDIR); /* it may have other volumes */
     return ret;
 }
 

@@ -54,7 +54,7 @@ struct bitrot_span {
     uint64_t number; /* big-endian; of a block in BITROT_SPOIL */
 };
 
-static inline must_check int bitrot_span_get(const struct dict *xdata, struct bitrot_span *ret_span)
+must_check static inline int bitrot_span_get(const struct dict *xdata, struct bitrot_span *ret_span)
 {
     const struct dict_value *value = dict_get(xdata, BITROT_BLOCKS_KEY);
 

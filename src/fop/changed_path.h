@@ -29,7 +29,7 @@ static inline void changed_path_write(struct writer *w, const struct changed_pat
 }
 
 /* The path points into the reader's bytes. */
-static inline must_check int changed_path_read(struct reader *r, struct changed_path *ret_record)
+must_check static inline int changed_path_read(struct reader *r, struct changed_path *ret_record)
 {
     int ret = reader_u32(r, &ret_record->kind) ?: reader_u64(r, &ret_record->start);
 

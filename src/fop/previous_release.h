@@ -15,27 +15,27 @@ enum {
 };
 
 /* For a client's SETVOLUME. */
-static inline must_check int previous_release_request(struct dict *request)
+must_check static inline int previous_release_request(struct dict *request)
 {
     return dict_set_str(request, TOPOLOGY_KEY, "1") ?: dict_set_str(request, STANDING_KEY, "1");
 }
 
 /* For the reply. */
-static inline must_check int previous_release_answer(struct dict *answer, bool has_lineage)
+must_check static inline int previous_release_answer(struct dict *answer, bool has_lineage)
 {
     return dict_set_str(answer, TOPOLOGY_KEY, "1")
                ?: (has_lineage ? dict_set_int(answer, LINEAGE_KEY, 1) : 0);
 }
 
 /* For a JOURNAL_TELL. */
-static inline must_check int previous_release_tell(struct dict *request)
+must_check static inline int previous_release_tell(struct dict *request)
 {
     return dict_set_int(request, RANGES_READ_KEY, 1);
 }
 
 /* A brick of 0.8 names no release. It differs from earlier ones by answering a lineage, so a client
  * that has none makes one up. */
-static inline must_check int previous_release_probe(struct dict *request)
+must_check static inline int previous_release_probe(struct dict *request)
 {
     char text[UUID_TEXT_SIZE];
     gfid_t secret;

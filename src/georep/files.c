@@ -259,7 +259,7 @@ void geo_root_xattr_of_replicas(struct graph *graph, const char *name, geo_value
         for (uint32_t j = 0;
              set->type->children_hold == CHILDREN_HOLD_COPIES && j < set->child_count; j++)
             if (is_filled(set->children[j]))
-                (void)!set_ask(set->children[j], name, fn, arg);
+                (void)set_ask(set->children[j], name, fn, arg);
     }
     graph_leave(graph);
 }

@@ -133,7 +133,7 @@ static void rotations_follow(void *unused)
 
 static void agent_fiber(void *arg)
 {
-    (void)!fiber_start("log rotation", rotations_follow, NULL); /* else it keeps its log file */
+    (void)fiber_start("log rotation", rotations_follow, NULL); /* else it keeps its log file */
     _exit(agent_serve(arg));
 }
 

@@ -426,7 +426,7 @@ static void fd_open_anew(struct fd *fd, void *arg)
 
     graph_enter(graph);
     /* a file that cannot be had there says so to who uses it */
-    (void)!fop_fstat(graph->top, &call, &(struct fstat_args){ .fd = fd }, &reply);
+    (void)fop_fstat(graph->top, &call, &(struct fstat_args){ .fd = fd }, &reply);
     graph_leave(graph);
     fstat_reply_fini(&reply);
 }

@@ -10,6 +10,6 @@ void lineage_settle(struct graph *graph)
         return;
     graph_enter(graph);
     /* Where it fails, the old locks yield as those of any silent client do. */
-    (void)!graph_ask(graph, LINEAGE_SETTLE_REQUEST, NULL, NULL);
+    (void)graph_ask(graph, LINEAGE_SETTLE_REQUEST, NULL, NULL);
     graph_leave(graph);
 }

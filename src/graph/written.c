@@ -10,7 +10,7 @@ static struct extent span(uint64_t offset, uint64_t bytes)
 {
     uint64_t end;
 
-    return (struct extent){ offset, add_overflows(offset, bytes, &end) ? UINT64_MAX : end };
+    return (struct extent){ offset, ckd_add(&end, offset, bytes) ? UINT64_MAX : end };
 }
 
 static struct extent extent_of(enum fop op, const union fop_args *in)

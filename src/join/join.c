@@ -261,7 +261,7 @@ int join_run(const struct join_request *request)
     /* What cannot be removed is reused by the next join. */
     if ((status == 0 || !join.may_be_listed) && identity_remove(join.draft) == 0 &&
         !request->directory)
-        (void)!env_unlinkat(AT_FDCWD, join.home, AT_REMOVEDIR); /* only an empty one */
+        (void)env_unlinkat(AT_FDCWD, join.home, AT_REMOVEDIR); /* only an empty one */
     json_decref(join.authority);
     json_decref(join.welcome);
     return status;

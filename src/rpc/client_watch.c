@@ -118,8 +118,8 @@ void rpc_link_watch(void *arg)
             fcond_wait(&link->watch, &client->mutex, "rpc calls to watch");
             link->is_unwatched = false;
             if (client->is_resting && client->frames && !link->ended) /* a reply saves the ping */
-                (void)!fcond_wait_until(&link->watch, &client->mutex, "rpc reply",
-                                        env_now_ns() + client->heartbeat_ns);
+                (void)fcond_wait_until(&link->watch, &client->mutex, "rpc reply",
+                                       env_now_ns() + client->heartbeat_ns);
             continue;
         }
         uint64_t now = env_now_ns(), tick = NS_PER_S;

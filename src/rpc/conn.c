@@ -955,7 +955,7 @@ void conn_tune(struct conn *conn, const struct env_tcp *tcp)
 {
     HOLD(&conn->mutex);
     if (conn->transport.fd >= 0)
-        (void)!env_tcp_options(conn->transport.fd, tcp);
+        (void)env_tcp_options(conn->transport.fd, tcp);
 }
 
 int conn_progress_locked(struct conn *conn, struct env_transfer *ret_transfer)

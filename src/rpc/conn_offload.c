@@ -59,7 +59,7 @@ static void await_input(struct conn *conn)
                                env_now_ns() < large_ns + STREAMING_NS);
 
     if (is_streaming && !(conn->tls && tls_has_input(conn->tls)))
-        (void)!env_poll(conn->transport.fd, POLLIN, 0); /* a failure shows in the receive */
+        (void)env_poll(conn->transport.fd, POLLIN, 0); /* a failure shows in the receive */
 }
 
 void conn_run_receive(struct conn *conn, uint64_t bytes, hop_fn *fn, void *arg)

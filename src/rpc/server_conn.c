@@ -260,8 +260,8 @@ static void keep_up(struct guest *guest)
     if (peer_is_there(conn))
         conn->conn.received_ns = now_ns;
     if (conn_queue_bytes(&conn->conn) == 0)
-        (void)!rpc_callback(conn, RPC_CALLBACK_PROGRAM, RPC_CALLBACK_VERSION, CALLBACK_NULL, NULL,
-                            0); /* without memory for it, the next second's must do */
+        (void)rpc_callback(conn, RPC_CALLBACK_PROGRAM, RPC_CALLBACK_VERSION, CALLBACK_NULL, NULL,
+                           0); /* without memory for it, the next second's must do */
 }
 
 static struct rpc_conn *conn_new(struct rpc_server *server, struct transport transport,

@@ -81,8 +81,8 @@ static bool watch(struct rpc_server *server)
     HOLD(&server->mutex);
     while (has_work_locked(server)) {
         was_besieged |= is_besieged(server);
-        (void)!fcond_wait_until(&server->doorman, &server->mutex, "doorman", /* or it stops */
-                                env_now_ns() + DOORMAN_MS * NS_PER_MS);
+        (void)fcond_wait_until(&server->doorman, &server->mutex, "doorman", /* or it stops */
+                               env_now_ns() + DOORMAN_MS * NS_PER_MS);
         uint64_t now_ns = env_now_ns();
         TAILQ_FOREACH(conn, &server->conns, link)
         look_at(conn, now_ns);

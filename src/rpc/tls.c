@@ -630,7 +630,7 @@ static void note_peer(struct tls *tls)
 static void alert_add(struct tls *tls, uint8_t description)
 {
     const uint8_t alert[] = { SSL3_RT_ALERT, 3, 1, 0, 2, SSL3_AL_FATAL, description };
-    (void)!flow_add(&tls->out, alert, sizeof(alert)); /* a courtesy */
+    (void)flow_add(&tls->out, alert, sizeof(alert)); /* a courtesy */
 }
 
 static void step_job(void *arg)
@@ -726,7 +726,7 @@ static int greeting_check(struct tls *tls, uint64_t until_ns)
     if (tls->in.data[0] == HELLO)
         return 0;
     alert_add(tls, TLS1_AD_PROTOCOL_VERSION);
-    (void)!peer_tell(tls, until_ns); /* a courtesy */
+    (void)peer_tell(tls, until_ns); /* a courtesy */
     return explain(tls, -EPROTO, "the peer does not use TLS, which is required here");
 }
 

@@ -69,8 +69,7 @@ uint8_t *writer_room(struct writer *w, size_t count)
     size_t needed;
     if (w->failed)
         return NULL;
-    if (add_overflows(w->used, count, &needed) ||
-        (needed > w->capacity && !writer_grow(w, needed))) {
+    if (ckd_add(&needed, w->used, count) || (needed > w->capacity && !writer_grow(w, needed))) {
         w->failed = true;
         return NULL;
     }

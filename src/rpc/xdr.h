@@ -31,7 +31,7 @@ static inline size_t reader_left(const struct reader *r)
 {
     return (size_t)(r->end - r->pos);
 }
-static inline must_check int reader_u32(struct reader *r, uint32_t *ret_value)
+must_check static inline int reader_u32(struct reader *r, uint32_t *ret_value)
 {
     uint32_t raw;
     if (reader_left(r) < 4)
@@ -41,11 +41,11 @@ static inline must_check int reader_u32(struct reader *r, uint32_t *ret_value)
     *ret_value = __builtin_bswap32(raw);
     return 0;
 }
-static inline must_check int reader_i32(struct reader *r, int32_t *ret_value)
+must_check static inline int reader_i32(struct reader *r, int32_t *ret_value)
 {
     return reader_u32(r, (uint32_t *)ret_value);
 }
-static inline must_check int reader_u64(struct reader *r, uint64_t *ret_value)
+must_check static inline int reader_u64(struct reader *r, uint64_t *ret_value)
 {
     uint64_t raw;
     if (reader_left(r) < 8)
@@ -55,11 +55,11 @@ static inline must_check int reader_u64(struct reader *r, uint64_t *ret_value)
     *ret_value = __builtin_bswap64(raw);
     return 0;
 }
-static inline must_check int reader_i64(struct reader *r, int64_t *ret_value)
+must_check static inline int reader_i64(struct reader *r, int64_t *ret_value)
 {
     return reader_u64(r, (uint64_t *)ret_value);
 }
-static inline must_check int reader_gfid(struct reader *r, gfid_t *ret_gfid)
+must_check static inline int reader_gfid(struct reader *r, gfid_t *ret_gfid)
 {
     if (reader_left(r) < sizeof(*ret_gfid))
         return -EBADMSG;

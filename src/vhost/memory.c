@@ -18,7 +18,7 @@ int mapping_open(int fd, uint64_t offset, uint64_t bytes, struct mapping *ret_ma
 
     if (ret < 0)
         return ret;
-    if (bytes == 0 || bytes > SSIZE_MAX || add_overflows(offset, bytes, &end) ||
+    if (bytes == 0 || bytes > SSIZE_MAX || ckd_add(&end, offset, bytes) ||
         end > (uint64_t)st.st_size)
         return -EINVAL;
     /* On hugetlbfs, the block size is that of a huge page. */
@@ -48,8 +48,8 @@ int memory_add(struct memory *memory, const struct message_region *region, int f
 
     if (memory->count == MEMORY_REGIONS_MAX)
         return -E2BIG;
-    if (add_overflows(region->guest_address, region->bytes, &end) ||
-        add_overflows(region->user_address, region->bytes, &end))
+    if (ckd_add(&end, region->guest_address, region->bytes) ||
+        ckd_add(&end, region->user_address, region->bytes))
         return -EINVAL;
     const int ret = mapping_open(fd, region->offset, region->bytes, &added.mapping);
     if (ret == 0)
@@ -115,7 +115,7 @@ void memory_log(const struct memory *memory, uint64_t guest_address, uint64_t by
 {
     uint64_t last;
 
-    if (!memory->is_logging || bytes == 0 || add_overflows(guest_address, bytes - 1, &last))
+    if (!memory->is_logging || bytes == 0 || ckd_add(&last, guest_address, bytes - 1))
         return;
     for (uint64_t page = guest_address / LOG_PAGE_BYTES;
          page <= last / LOG_PAGE_BYTES && page / CHAR_BIT < memory->log.bytes; page++)

@@ -122,7 +122,7 @@ void virtqueue_start(struct virtqueue *queue)
 void virtqueue_stop(struct virtqueue *queue)
 {
     if (queue->is_started && !queue->fault)
-        (void)!virtqueue_prepare_wait(queue); /* the next back end may rely on kicks */
+        (void)virtqueue_prepare_wait(queue); /* the next back end may rely on kicks */
     queue->is_started = queue->has_position = queue->wants_kicks = false;
     queue->replay_count = 0;
 }
@@ -155,7 +155,7 @@ static const char *fetch(const struct virtqueue *queue, const struct table *tabl
     atomic_signal_fence(memory_order_seq_cst); /* the compiler must not read the original again */
     *ret_desc = (struct vring_desc){ le64toh(raw.addr), le32toh(raw.len), le16toh(raw.flags),
                                      le16toh(raw.next) };
-    return add_overflows(ret_desc->addr, ret_desc->len, &end) ? "an address overflows" : NULL;
+    return ckd_add(&end, ret_desc->addr, ret_desc->len) ? "an address overflows" : NULL;
 }
 
 static const char *append(const struct memory *memory, struct vring_desc desc, struct chain *chain)

@@ -10,7 +10,7 @@ static void push_and_take(struct bulk_store *store, const struct bulk_push *push
     struct payload slice = { 0 }, whole = { 0 };
 
     assert(payload_alloc(&slice, bytes) == 0);
-    (void)!bulk_store_put_slice(store, push, &slice);
+    (void)bulk_store_put_slice(store, push, &slice);
     payload_fini(&slice);
     assert(bulk_store_bytes(store) <= BULK_INBOX_BYTES_MAX);
     const int charge = bulk_store_take(store, &push->name.ticket, push->name.flow, &whole);

@@ -59,7 +59,7 @@ static void send_input(int fd)
 {
     struct iovec iov = { (void *)(uintptr_t)input, input_bytes };
     if (input_bytes)
-        (void)!env_send(fd, &iov, 1); /* the other end may close half-way */
+        (void)env_send(fd, &iov, 1); /* the other end may close half-way */
 }
 
 static void drain(void *arg)

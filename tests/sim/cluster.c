@@ -903,7 +903,7 @@ static bool run(uint64_t seed)
     const uint64_t second = seed_digest();
     if (status == 0 && second == digest)
         return true;
-    (void)!seed_run(seed, story); /* shows whether the previous seed had left something */
+    (void)seed_run(seed, story); /* shows whether the previous seed had left something */
     printf("seed %llu: differs when it is run again: status %d, digests %llx %llx %llx\n",
            (unsigned long long)seed, status, (unsigned long long)digest, (unsigned long long)second,
            (unsigned long long)seed_digest());

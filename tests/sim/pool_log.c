@@ -152,8 +152,8 @@ static void receive_one(struct server *server, struct pool_log *log)
     if (json_object_get(message, "epoch"))
         pool_log_receive(log, (unsigned)json_integer_value(json_array_get(mail, 0)), message);
     else /* it is offered again */
-        (void)!pool_log_replace(log, message, false, offer_take,
-                                &(struct offer){ server, command_text(message, "snapshot", "") });
+        (void)pool_log_replace(log, message, false, offer_take,
+                               &(struct offer){ server, command_text(message, "snapshot", "") });
 }
 
 static void propose(struct server *server, struct pool_log *log)

@@ -125,7 +125,7 @@ static void pause_fiber(void *arg)
 
 void pause_for(unsigned seconds)
 {
-    (void)!lanes_run(pause_fiber, &seconds); /* the next request fails in the same way */
+    (void)lanes_run(pause_fiber, &seconds); /* the next request fails in the same way */
 }
 
 int health_run(struct order *order)

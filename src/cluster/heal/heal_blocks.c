@@ -50,7 +50,7 @@ static bool is_size_disputed(struct heal *heal, unsigned sink)
         return false;
     for_each_brick(i, heal->present & heal->cluster->data_bricks) {
         int64_t wrong = SIZE_IS_RIGHT;
-        (void)!dict_get_int(heal_xattrs(heal, i), BITROT_WRONG_SIZE_KEY, &wrong);
+        (void)dict_get_int(heal_xattrs(heal, i), BITROT_WRONG_SIZE_KEY, &wrong);
         if (wrong != SIZE_IS_GROWN)
             return true;
     }

@@ -156,7 +156,7 @@ static int batch_compare(struct comparer *comparer, struct heal *root)
         if (dict_get(reply, BITROT_IS_ALONE_KEY) || is_ours(comparer, &file.gfid))
             ret = heal_fork(root, &file.gfid, &heal) ?: file_compare(comparer, heal);
     }
-    (void)!dict_get_int(reply, BITROT_SEEN_KEY, &seen); /* it is only for the pace */
+    (void)dict_get_int(reply, BITROT_SEEN_KEY, &seen); /* it is only for the pace */
     heal_pace_count(root, (uint64_t)(uint32_t)seen * SEEN_ENTRY_BYTES);
     heal_pace_entries(root, 0);
     comparer->position = position;

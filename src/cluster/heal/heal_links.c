@@ -36,7 +36,7 @@ static int name_heal(const struct heal *file, unsigned brick, const gfid_t *pare
     int ret = heal_fork(file, parent, &dir) ?: heal_inspect(dir, NULL);
 
     if (ret == 0 && dir->present != dir->up) {
-        (void)!heal_ancestry(dir, brick); /* it fails at a name that it has parked */
+        (void)heal_ancestry(dir, brick); /* it fails at a name that it has parked */
         ret = heal_inspect(dir, NULL);
     }
     if (ret < 0 || !is_removed(dir))
@@ -61,7 +61,7 @@ static void names_heal(struct heal *file, unsigned brick)
 
     while (reader_gfid(&reader, &parent) == 0 && reader_name(&reader, &name) == 0 &&
            (keeping_of(file) & BRICK_BIT(brick)))
-        (void)!name_heal(file, brick, &parent, name);
+        (void)name_heal(file, brick, &parent, name);
 }
 
 void heal_links(struct cluster *cluster, const gfid_t *gfid)

@@ -118,7 +118,7 @@ void heal_unpark(struct heal *object, unsigned brick)
 
     assert(!S_ISDIR(heal_stat(object, brick)->mode));
     if (parking && is_parked(object, brick)) /* otherwise a sweep with all bricks does it */
-        (void)!name_delete(object, brick, parking, gfid_format(&object->inode->gfid, name));
+        (void)name_delete(object, brick, parking, gfid_format(&object->inode->gfid, name));
 }
 
 brick_set heal_named_on(struct heal *object)
@@ -228,6 +228,6 @@ void heal_remove_parking(struct heal *root, unsigned brick)
 
     parking_name(root, name);
     if (heal_find(root, brick, &gfid_root, name, &gfid) == 0) /* it stays unless it is empty */
-        (void)!heal_send(root, BRICK_BIT(brick), FOP_RMDIR, rmdir, .parent = root->inode,
-                         .name = name);
+        (void)heal_send(root, BRICK_BIT(brick), FOP_RMDIR, rmdir, .parent = root->inode,
+                        .name = name);
 }

@@ -45,8 +45,8 @@ void heal_ctime(struct heal *object, unsigned brick)
             latest = other;
     }
     if (latest != own) /* the name is healed either way */
-        (void)!heal_send(object, BRICK_BIT(brick), FOP_SETATTR, setattr, .inode = object->inode,
-                         .stat = *latest, .valid = VALID_CTIME);
+        (void)heal_send(object, BRICK_BIT(brick), FOP_SETATTR, setattr, .inode = object->inode,
+                        .stat = *latest, .valid = VALID_CTIME);
 }
 
 int heal_drop_name(struct heal *entry, const char *name, unsigned brick)

@@ -126,8 +126,8 @@ struct crawl_record heal_progress_end(struct healer *healer, unsigned brick, boo
 /* The end of the applications' load wakes nobody. */
 static void await_transfers_locked(struct healer *healer)
 {
-    (void)!fcond_wait_until(&healer->changed, &healer->mutex, "other copies",
-                            env_now_ns() + 100 * NS_PER_MS);
+    (void)fcond_wait_until(&healer->changed, &healer->mutex, "other copies",
+                           env_now_ns() + 100 * NS_PER_MS);
 }
 
 static bool follows_other_transfer_locked(const struct heal *heal)

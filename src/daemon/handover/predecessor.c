@@ -165,8 +165,8 @@ static int service_check(struct service *service, struct handover *state)
 {
     log_info("fuse", 0, "handing %s over to process %d", service->args->mount_point, next->pid);
     fuse_handover_leave(service->fuse, state);
-    log_fix_level(LOG_CRITICAL);                      /* the bricks are about to disconnect it */
-    (void)!channel_send(next->channel, MESSAGE_LEFT); /* the successor may not have waited */
+    log_fix_level(LOG_CRITICAL);                     /* the bricks are about to disconnect it */
+    (void)channel_send(next->channel, MESSAGE_LEFT); /* the successor may not have waited */
     const int ret = channel_expect(next->channel, MESSAGE_SERVING, SERVING_LIMIT_S);
     if (ret == 0)
         guard_dismiss();

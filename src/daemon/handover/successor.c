@@ -126,13 +126,13 @@ void successor_run(struct service *service, const struct fuse_mount_config *conf
     require(&state, channel_expect(CHANNEL, MESSAGE_COMMIT, PREDECESSOR_LIMIT_S));
 
     require(&state, fuse_handover_accept(fuse, config));
-    (void)!channel_expect(CHANNEL, MESSAGE_LEFT, LEFT_LIMIT_S); /* otherwise its leases expire */
+    (void)channel_expect(CHANNEL, MESSAGE_LEFT, LEFT_LIMIT_S); /* otherwise its leases expire */
     require(&state, graph_start(service->graph));
     const char *missing = bricks_await(service, connected);
     if (missing)
         log_warn("fuse", 0, "no connection to %s yet: the mount goes on without it", missing);
     service->fuse = fuse;
     require(&state, fuse_handover_serve(fuse));
-    (void)!channel_send(CHANNEL, MESSAGE_SERVING); /* it may have been killed */
+    (void)channel_send(CHANNEL, MESSAGE_SERVING); /* it may have been killed */
     successor_take_metrics(service);
 }

@@ -120,6 +120,6 @@ json_t *revert_run(const json_t *request, void *arg)
     if (revert->sync.failures.count > 0)
         return failure_report(&revert->sync);
     /* Without a position, a failback compares. */
-    (void)!feed_tell(revert->volume.graph, revert->sync.why, &position);
+    (void)feed_tell(revert->volume.graph, revert->sync.why, &position);
     return json_pack("{s:i, s:o*}", "ret", 0, "position", position);
 }

@@ -29,7 +29,7 @@ static json_t *inspect_run(const json_t *request, void *arg)
     const int ret = agent_mark_load(client.graph, &mark);
     if (ret < 0)
         return command_error(-1, -ret, "%s", strerror(-ret));
-    (void)!tree_list(client.graph, &geo_staging, name_count, &staged); /* it is usually absent */
+    (void)tree_list(client.graph, &geo_staging, name_count, &staged); /* it is usually absent */
     return json_pack("{s:i, s:I, s:I, s:I, s:b}", "ret", 0, "grant", (json_int_t)mark.grant,
                      "synced", (json_int_t)mark.clean_s, "staged", staged, "holds-deletes",
                      (mark.flags & GEO_HOLDS_DELETES) != 0);
@@ -75,6 +75,6 @@ int tool_main(command_fn *tool)
     if (!json_is_object(invocation.request))
         return fail_with("The input must be a JSON object. Only glusterd starts this program");
     if (env_init(NULL, 0) == 0)
-        (void)!lanes_run(tool_fiber, &invocation); /* it returns only if it cannot start */
+        (void)lanes_run(tool_fiber, &invocation); /* it returns only if it cannot start */
     return fail_with("gsyncd cannot start its event loop");
 }

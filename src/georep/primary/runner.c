@@ -112,7 +112,7 @@ static void link_widen(void *arg)
 
 static void ping_send(void *arg)
 {
-    (void)!link_call(arg, GEO_PING, &(struct geo_message){ 0 }, NULL); /* the round notices */
+    (void)link_call(arg, GEO_PING, &(struct geo_message){ 0 }, NULL); /* the round notices */
 }
 
 static void link_watch(void *arg)
@@ -331,7 +331,7 @@ static void runner_run(void *arg)
         if (stays)
             pause_for(runner, runner->retry_ms);
         if (ret == 0)
-            (void)!election_lock(runner, RANGE_UNLOCK); /* a lost connection has released it */
+            (void)election_lock(runner, RANGE_UNLOCK); /* a lost connection has released it */
         runner->status = ret == -EAGAIN ? "Passive" : "Faulty";
         if (!stays)
             pause_for(runner, ret == -EAGAIN ? passive_ms(runner) : runner->retry_ms);

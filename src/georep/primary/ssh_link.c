@@ -118,7 +118,7 @@ static void sides_run(struct ssh_link *main, const json_t *session, const char *
     for (unsigned i = 0; i < LINK_SIDES_MAX; i++) {
         sides[i].place = &main->link.sides[i];
         if (ssh_link_open(&sides[i].ssh, session, host, command, nowhere) == 0)
-            (void)!fgroup_start(&pings, "side ping", side_ping, &sides[i]);
+            (void)fgroup_start(&pings, "side ping", side_ping, &sides[i]);
     }
     sides_watch(main, sides);
     fgroup_wait(&pings, NULL, NULL);

@@ -252,7 +252,7 @@ static void room_make(struct copy *copy, struct extents *extents)
     copy->only_punches = true;
     extents_copy(copy, extents);
     if (copy->stat.size < copy->remote_size) /* the next attempt shows whether it has helped */
-        (void)!range_send(copy, copy->stat.size, NULL, copy->remote_size - copy->stat.size);
+        (void)range_send(copy, copy->stat.size, NULL, copy->remote_size - copy->stat.size);
     copy->error = error;
 }
 

@@ -77,7 +77,7 @@ static uint64_t inodes_in_use(struct graph *graph)
     struct statfs_reply out = { 0 };
 
     if (root) /* without it there is no estimate */
-        (void)!tree_call(graph, FOP_STATFS, &(struct statfs_args){ .inode = root }, &out);
+        (void)tree_call(graph, FOP_STATFS, &(struct statfs_args){ .inode = root }, &out);
     const uint64_t count = out.statfs.files - MIN(out.statfs.ffree, out.statfs.files);
     statfs_reply_fini(&out);
     return count;

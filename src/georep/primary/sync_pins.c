@@ -50,8 +50,8 @@ static bool tick_await(struct sync *sync)
     HOLD(&sync->busy_mutex);
 
     if (sync->pins.is_watched) /* a timeout is the usual result */
-        (void)!fcond_wait_until(&sync->pins.unwatched, &sync->busy_mutex, "the next space check",
-                                env_now_ns() + WATCH_MS * NS_PER_MS);
+        (void)fcond_wait_until(&sync->pins.unwatched, &sync->busy_mutex, "the next space check",
+                               env_now_ns() + WATCH_MS * NS_PER_MS);
     return sync->pins.is_watched;
 }
 

@@ -156,8 +156,8 @@ void blocks_resolve(struct sync *sync)
         struct block_place place;
         int ret = is_sharded ? block_find(&finder, &gfid, &place) : 0;
         if (ret > 0)
-            (void)!block_note(sync, &place.file, place.number,
-                              work->is_doubtful ? NULL : &work->extents);
+            (void)block_note(sync, &place.file, place.number,
+                             work->is_doubtful ? NULL : &work->extents);
         next = map_next(&sync->work, work);
         if (ret == 0 && (gfid_is_root(&gfid) || !tree_is_private(&gfid, "")))
             continue;

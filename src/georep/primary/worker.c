@@ -195,6 +195,6 @@ int worker_main(int argc, char **argv)
     process_daemonize(DETACH_AT_ONCE);
     worker.signals = env_signal_open(signals, ARRAY_SIZE(signals));
     if (worker.signals >= 0 && process_pid_file(worker.pid_file) == 0 && env_init(NULL, 0) == 0)
-        (void)!lanes_run(worker_run, &worker); /* it returns only if it cannot start */
+        (void)lanes_run(worker_run, &worker); /* it returns only if it cannot start */
     return 1;
 }

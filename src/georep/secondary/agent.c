@@ -161,7 +161,7 @@ static void permit_keep(void *arg)
         for (unsigned i = 0; i < RENEW_MS / PERMIT_POLL_MS && !agent->is_over; i++)
             env_sleep(PERMIT_POLL_MS * NS_PER_MS);
         if (agent->permit_until_ns && !agent->is_over)
-            (void)!permit_renew(agent); /* changes wait until it succeeds */
+            (void)permit_renew(agent); /* changes wait until it succeeds */
     }
 }
 
@@ -510,7 +510,7 @@ static void request_serve(void *arg)
     if (agent->is_open && request->op <= GEO_COMMIT)
         out.flags |= GEO_IS_OPEN;
     /* The end of the stream stops the reader. */
-    (void)!link_send(request->link, request->id, (uint32_t)-MIN(ret, 0), &out);
+    (void)link_send(request->link, request->id, (uint32_t)-MIN(ret, 0), &out);
     budget_give(&agent->bytes, request->in.bytes);
     geo_message_fini(&request->in);
 }
@@ -574,7 +574,7 @@ void agent_run(struct agent *agent)
     if (agent->permit_until_ns && !agent->promotion_token && permit_renew(agent) == 0 &&
         lag_find(agent->graph, &agent->mark, &lag) == 0 && !lag.is_behind) {
         agent->mark.owner = gfid_null;
-        (void)!mark_store(agent, &agent->mark); /* the next agent then waits a little */
+        (void)mark_store(agent, &agent->mark); /* the next agent then waits a little */
     }
     fgroup_fini(&agent->requests);
     fgroup_fini(&keeper);

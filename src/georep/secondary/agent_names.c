@@ -262,7 +262,7 @@ static int occupant_replace(const struct placing *placing)
         ret = name_move(agent, &placing->entry, &parked);
     ret = ret ?: name_move(agent, &staged, &placing->entry);
     if (ret < 0) /* the newcomer is still empty, or has another name */
-        (void)!name_unlink(agent, &staged);
+        (void)name_unlink(agent, &staged);
     return ret;
 }
 

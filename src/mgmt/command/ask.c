@@ -38,7 +38,7 @@ static void ask_each(struct asking *all, const struct asking *like, int only)
         all[i] = *like;
         all[i].index = i;
         if (only == ALL_BRICKS || (unsigned)only == i)
-            (void)!fgroup_start(&group, "ask a brick", ask_one, &all[i]); /* no memory: no answer */
+            (void)fgroup_start(&group, "ask a brick", ask_one, &all[i]); /* no memory: no answer */
     }
     fgroup_wait(&group, NULL, NULL);
     fgroup_fini(&group);

@@ -415,7 +415,7 @@ static void own_bricks_prepare(struct glusterd *glusterd, const char *name)
 
     for (unsigned i = 0; volume && i < volume->brick_count; i++)
         if (gfid_equal(&volume->bricks[i].node, &config->node))
-            (void)!brick_prepare_features(&glusterd->paths, volume, i, error);
+            (void)brick_prepare_features(&glusterd->paths, volume, i, error);
 }
 
 int brick_dir_check_here(struct change *change, const struct brick *brick, bool is_forced)

@@ -175,8 +175,8 @@ json_t *brick_ask_here(const json_t *request, void *arg)
     json_t *reply = NULL;
 
     if (index >= 0) /* a failure shows as a missing value */
-        (void)!bricks_ask(glusterd->bricks, volume, (unsigned)index,
-                          json_object_get(request, "request"), until_ns_of(request), &reply);
+        (void)bricks_ask(glusterd->bricks, volume, (unsigned)index,
+                         json_object_get(request, "request"), until_ns_of(request), &reply);
     return json_pack("{s:i, s:o*}", "ret", 0, "value", reply);
 }
 

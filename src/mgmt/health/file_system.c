@@ -122,8 +122,8 @@ int file_system_check_brick(struct change *change, const struct brick *brick, co
     char output[SCRIPT_OUTPUT_SIZE];
     bool is_allowed = false;
 
-    (void)!option_parse_bool(option_set_get(&change->next->options, UNSYNCED_OPTION) ?: "off",
-                             &is_allowed);
+    (void)option_parse_bool(option_set_get(&change->next->options, UNSYNCED_OPTION) ?: "off",
+                            &is_allowed);
     if (is_allowed || env_kind() == ENV_SIM)
         return 0;
     fs_mount_find(real, disk);

@@ -485,7 +485,7 @@ static void daemon_stop(struct daemon *daemon)
     bricks_end(glusterd->bricks);
     peers_end(glusterd->peers);
     if (daemon->local) /* while it listens: nobody else can have made one there */
-        (void)!env_unlinkat(AT_FDCWD, glusterd->paths.socket, 0);
+        (void)env_unlinkat(AT_FDCWD, glusterd->paths.socket, 0);
     for (unsigned i = 0; i < ARRAY_SIZE(servers); i++) {
         if (servers[i])
             rpc_server_stop(servers[i]);

@@ -88,7 +88,7 @@ static void tick(struct pool_log *log)
             engine_stop(log);
     }
     if (env_now_ns() >= log->resume_ns)
-        (void)!engine_start(log); /* the next tick tries again */
+        (void)engine_start(log); /* the next tick tries again */
     status_publish(log);
 }
 
@@ -98,7 +98,7 @@ static bool tick_wait(struct pool_log *log)
 
     while (!log->is_closing && (!log->due_ns || env_now_ns() < log->due_ns)) {
         if (log->due_ns)
-            (void)!fcond_wait_until(&log->changed, &log->mutex, "raft timeout", log->due_ns);
+            (void)fcond_wait_until(&log->changed, &log->mutex, "raft timeout", log->due_ns);
         else
             fcond_wait(&log->changed, &log->mutex, "peers");
     }
@@ -195,7 +195,7 @@ int pool_log_replace(struct pool_log *log, const json_t *exported, bool keeps_co
     if (ret == 0)
         ret = engine_install(log, &at.install_snapshot, 0, snapshot);
     if (ret == 0)
-        (void)!engine_start(log); /* the ticker tries again */
+        (void)engine_start(log); /* the ticker tries again */
     status_publish(log);
     return ret;
 }
@@ -217,7 +217,7 @@ static int log_begin(struct pool_log *log, const char *dir)
         return ret;
     log->applied = log->file.state.base;
     log->machine.group(&log->group, log->machine.arg);
-    (void)!engine_start(log); /* on a full disk the state can still be read */
+    (void)engine_start(log); /* on a full disk the state can still be read */
     status_publish(log);
     return fgroup_start(&log->ticker, "raft ticker", ticker_run, log);
 }

@@ -25,7 +25,7 @@ struct pool_machine {
     /* An entry that it refuses with -errno changes nothing; the log continues. */
     int (*apply)(const char *text, void *arg);
     char *(*snapshot)(void *arg); /* owned; NULL: no memory */
-    must_check int (*restore)(const char *snapshot, void *arg);
+    int (*restore)(const char *snapshot, void *arg);
     /* Another server's snapshot as this server stores it, owned. NULL: it is invalid. */
     char *(*import)(const char *snapshot, void *arg);
     /* An entry that changes the epoch ends the log: a new one starts from the present state. */

@@ -327,7 +327,7 @@ static int step_and_apply(struct pool_log *log, struct raft_event event, const j
     if (log->is_running)
         compact_if_due(log);
     else
-        (void)!engine_start(log); /* the new epoch; the ticker tries again */
+        (void)engine_start(log); /* the new epoch; the ticker tries again */
     return 0;
 }
 

@@ -339,7 +339,7 @@ static void keep_job(void *arg)
     struct job *job = arg;
     int dir = job->file->dir;
 
-    (void)!env_unlinkat(dir, FILE_NAME ".replaced", 0); /* there may be no earlier copy */
+    (void)env_unlinkat(dir, FILE_NAME ".replaced", 0); /* there may be no earlier copy */
     job->ret = env_linkat(dir, FILE_NAME, dir, FILE_NAME ".replaced", 0);
 }
 

@@ -51,7 +51,7 @@ static int config_merge(struct config *next, const struct config *theirs)
     int ret = 0;
 
     for (unsigned i = 0; us && i < us->name_count; i++) /* names beyond the limit are left out */
-        (void)!member_add_name(members_find(&next->members, &next->node), us->names[i]);
+        (void)member_add_name(members_find(&next->members, &next->node), us->names[i]);
     for (unsigned i = 0; i < theirs->volume_count && ret == 0; i++)
         ret = volume_merge(next, theirs->volumes[i], &theirs->node);
     return ret;

@@ -134,7 +134,7 @@ void peers_catch_up(struct peers *peers)
     for (unsigned i = 0; i < config->members.count; i++)
         if (peer_is_usable(peers_state(peers, &config->members.list[i].node, &hello)) &&
             hello.epoch.number > 0 && !hello.is_joinable)
-            (void)!pool_await(pool, &hello.epoch, hello.index, until_ns); /* or it gets -ESTALE */
+            (void)pool_await(pool, &hello.epoch, hello.index, until_ns); /* or it gets -ESTALE */
 }
 
 bool peers_is_leader(struct glusterd *glusterd, const struct config *config)

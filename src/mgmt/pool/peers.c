@@ -456,7 +456,7 @@ static bool upkeep_once(struct peers *peers)
         peer_form_try(peers, now);
     else if (leader && leader <= now->members.count &&
              gfid_equal(&now->members.list[leader - 1].node, &now->node))
-        (void)!peers_restore_votes(peers); /* the next round tries again */
+        (void)peers_restore_votes(peers); /* the next round tries again */
     return peers->callbacks->upkeep(peers->glusterd);
 }
 

@@ -349,7 +349,7 @@ static void renamed_find(struct find_job *job)
     AUTO_FD dir = folder ? env_openat(AT_FDCWD, folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0) : -1;
 
     if (dir >= 0)
-        (void)!dir_each(dir, other_pid_file_try, job); /* the result is in the job */
+        (void)dir_each(dir, other_pid_file_try, job); /* the result is in the job */
 }
 
 static void find_job(void *arg)

@@ -175,7 +175,7 @@ static void point_remove(void *arg)
     if (env_unlinkat(AT_FDCWD, point, AT_REMOVEDIR) < 0)
         return;
     *strrchr(point, '/') = '\0';
-    (void)!env_unlinkat(AT_FDCWD, point, AT_REMOVEDIR); /* unless it has other bricks */
+    (void)env_unlinkat(AT_FDCWD, point, AT_REMOVEDIR); /* unless it has other bricks */
 }
 
 int script_unmount(const struct paths *paths, const char *method, const char *device,

@@ -205,7 +205,7 @@ static void empty_trash(int root)
     AUTO_FD trash = dir_open(root, "trash", 0);
 
     if (trash >= 0 && dir_each(trash, drop_trash, NULL) == 0)
-        (void)!env_unlinkat(root, "trash", AT_REMOVEDIR); /* others may have something there */
+        (void)env_unlinkat(root, "trash", AT_REMOVEDIR); /* others may have something there */
 }
 
 static int remove_volume(struct place *place, const char *name)

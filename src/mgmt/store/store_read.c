@@ -52,7 +52,7 @@ static void keep_aside(const struct read_job *job, const char *name)
 
     snprintf(path, sizeof(path), "%s/info", name);
     snprintf(aside, sizeof(aside), "%s.info.damaged", name);
-    (void)!env_unlinkat(job->root, aside, 0); /* an older one */
+    (void)env_unlinkat(job->root, aside, 0); /* an older one */
     int ret = env_linkat(job->vols, path, job->root, aside, 0);
     if (ret < 0 && ret != -ENOENT)
         log_warn("store", ret, "cannot keep a copy of vols/%s as %s", path, aside);

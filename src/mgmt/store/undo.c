@@ -101,7 +101,7 @@ int brick_dirs_note(struct brick_dirs *dirs, const char *work_dir, const gfid_t 
     dir->is_new = env_fstatat(AT_FDCWD, path, &st, AT_SYMLINK_NOFOLLOW) == -ENOENT;
     AUTO_FD fd = brick_dir_open(path);
     if (fd >= 0)
-        (void)!brick_dir_label(fd, &dir->label_before); /* none: null */
+        (void)brick_dir_label(fd, &dir->label_before); /* none: null */
     dir->has_new_store = fd < 0 || env_fstatat(fd, BRICK_STORE, &st, 0) == -ENOENT;
     return journal_write(dirs);
 }
@@ -143,9 +143,9 @@ static void dir_undo(const struct brick_dir *dir, const gfid_t *ours)
     int ret = fd < 0 ? 0 : brick_dir_label(fd, &label);
 
     if (fd >= 0 && ret == 0 && gfid_equal(&label, ours)) {
-        (void)!env_unlinkat(fd, JOURNAL_UNUSED_FILE, 0); /* only a volume with a journal has it */
+        (void)env_unlinkat(fd, JOURNAL_UNUSED_FILE, 0); /* only a volume with a journal has it */
         if (dir->has_new_store && standing_discard(fd) == 0)
-            (void)!env_unlinkat(fd, BRICK_STORE, AT_REMOVEDIR); /* not made yet; or in use */
+            (void)env_unlinkat(fd, BRICK_STORE, AT_REMOVEDIR); /* not made yet; or in use */
         ret = gfid_is_null(&dir->label_before)
                   ? env_fremovexattr(fd, BRICK_LABEL)
                   : env_fsetxattr(fd, BRICK_LABEL, &dir->label_before, sizeof(gfid_t), 0);
@@ -162,7 +162,7 @@ static void journal_remove(void *arg)
     struct brick_dirs *dirs = arg;
 
     if (dirs->journal)
-        (void)!env_unlinkat(AT_FDCWD, dirs->journal, 0); /* left over, it changes nothing */
+        (void)env_unlinkat(AT_FDCWD, dirs->journal, 0); /* left over, it changes nothing */
     free(dirs->journal);
     dirs->journal = NULL;
 }
@@ -233,7 +233,7 @@ void brick_dirs_resolve(const char *journal, const struct config *now)
         }
         free(dir.path);
     }
-    (void)!env_unlinkat(AT_FDCWD, journal, 0); /* left over, it finds nothing to undo */
+    (void)env_unlinkat(AT_FDCWD, journal, 0); /* left over, it finds nothing to undo */
 }
 
 struct recovery {

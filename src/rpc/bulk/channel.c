@@ -42,8 +42,8 @@ static int watch_locked(struct bulk_channel *channel)
                                                      : IDLE_NS;
         if (now_ns >= channel->progress_ns + limit_ns)
             return channel->transfers ? -ETIMEDOUT : 0;
-        (void)!fcond_wait_until(&channel->changed, &channel->mutex, "bulk transfers",
-                                now_ns + WATCH_NS);
+        (void)fcond_wait_until(&channel->changed, &channel->mutex, "bulk transfers",
+                               now_ns + WATCH_NS);
     }
     return -ENOTCONN;
 }
@@ -132,7 +132,7 @@ static int open_locked(struct bulk_channel *channel)
     }
     const uint64_t until_ns = channel->opened_ns + CONNECT_WAIT_NS;
     while (channel->state == CHANNEL_CONNECTING && env_now_ns() < until_ns)
-        (void)!fcond_wait_until(&channel->changed, &channel->mutex, "bulk connection", until_ns);
+        (void)fcond_wait_until(&channel->changed, &channel->mutex, "bulk connection", until_ns);
     return channel->state == CHANNEL_OPEN && rpc_client_is_connected(channel->rpc) ? 0 : -ENOTCONN;
 }
 

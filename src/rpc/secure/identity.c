@@ -89,7 +89,7 @@ int identity_remove(const char *directory)
             return ret;
     }
     if (dir >= 0) /* other files may keep it */
-        (void)!env_unlinkat(AT_FDCWD, directory, AT_REMOVEDIR);
+        (void)env_unlinkat(AT_FDCWD, directory, AT_REMOVEDIR);
     return 0;
 }
 

@@ -309,7 +309,7 @@ static void truncate_after_power_cut(void *unused)
     }
     has_lost_power = true;
     env_sleep(60 * NS_PER_S);
-    (void)!mount_fsync(&mount, fd); /* it may report the base file's attributes as lost */
+    (void)mount_fsync(&mount, fd); /* it may report the base file's attributes as lost */
     must(resize(&mount, fd, cut_size), "truncate");
     is_done = true;
     is_busy = false;

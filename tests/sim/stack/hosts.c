@@ -132,8 +132,7 @@ bool host_call(unsigned host, fiber_fn *fn, void *arg)
     while (!task->is_done && host_life(host) == life) {
         if (env_now_ns() > limit_ns)
             wrong("a call on host %u hangs", host);
-        (void)!fcond_wait_until(&task->ended, &mutex, "a call",
-                                env_now_ns() + CHECK_MS * NS_PER_MS);
+        (void)fcond_wait_until(&task->ended, &mutex, "a call", env_now_ns() + CHECK_MS * NS_PER_MS);
     }
     LIST_REMOVE(task, link);
     return task->is_done;

@@ -61,7 +61,7 @@ static int record_note(void *arg, unsigned brick, const struct journal_record *r
         return 0;
     }
     if (!record->name)
-        (void)!tree_is_block(look->graph, &record->gfid, &file, &number); /* it may be gone */
+        (void)tree_is_block(look->graph, &record->gfid, &file, &number); /* it may be gone */
     map_put(&look->recorded, &file, sizeof(file));
     return 0;
 }

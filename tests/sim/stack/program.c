@@ -150,7 +150,7 @@ static void stop(void *arg)
     follow_wait(&program->follow);
     FLOCK(&program->work);
     struct graph *graph = TAKE(program->graph);
-    (void)!graph_ask(graph, WARM_RECALL_REQUEST, NULL, NULL);
+    (void)graph_ask(graph, WARM_RECALL_REQUEST, NULL, NULL);
     graph_stop(graph);
     graph_fini(graph);
 }

@@ -314,7 +314,7 @@ void server_boot(unsigned host)
 static void brick_stop(void *graph)
 {
     graph_ending(graph);
-    (void)!graph_ask(graph, WARM_RECALL_REQUEST, NULL, NULL);
+    (void)graph_ask(graph, WARM_RECALL_REQUEST, NULL, NULL);
     graph_stop(graph);
     graph_fini(graph);
 }

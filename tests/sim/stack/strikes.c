@@ -93,7 +93,7 @@ static int request_strike(struct xlator *xl, struct call *call, enum fop op, con
                    sender_of(call), sim_self());
         run_later(HOLD_MS * NS_PER_MS, victim_crash, NULL);
         if (!hits_sender && chance(3) == 0)
-            (void)!request_serve(xl, call, op, args, reply); /* the reply is never sent */
+            (void)request_serve(xl, call, op, args, reply); /* the reply is never sent */
     } else if (strike.has_crashed || strike.victim != sender_of(call) || op != strike.op ||
                chance(2)) {
         return request_serve(xl, call, op, args, reply);

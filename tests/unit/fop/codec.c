@@ -197,7 +197,7 @@ static void a_damaged_request_does_no_harm(void **state)
             struct payload beside = payload_beside(op, &args);
             for (int i = 0; i < 3 && w.used; i++)
                 w.data[sample_u64() % w.used] ^= (uint8_t)(1u << (sample_u64() & 7));
-            (void)!decode_args_of(op, w.data, w.used, &beside); /* any answer is fine */
+            (void)decode_args_of(op, w.data, w.used, &beside); /* any answer is fine */
             payload_fini(&beside);
             sample_args_fini(op, &args);
             writer_fini(&w);

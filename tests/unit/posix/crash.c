@@ -329,7 +329,7 @@ static int look_up_handle(const char *path, const struct stat *st, int type, str
     if (S_ISREG(st->st_mode) && scenario >= scenarios + BIRTHS)
         return 0;
     if (gfid_parse(path + at->base, &gfid) == 0 && !gfid_is_root(&gfid))
-        (void)!do_lookup_gfid(&brick, &gfid, NULL);
+        (void)do_lookup_gfid(&brick, &gfid, NULL);
     return 0;
 }
 

@@ -76,7 +76,7 @@ static void brick_setvolume(struct rpc_request *req)
         const struct dict_value *files = dict_get(dict, "mortar.files");
         brick.files = files ? *(const uint8_t *)files->data : -1;
         brick.life = 0;
-        (void)!dict_get_int(dict, "mortar.life", &brick.life);
+        (void)dict_get_int(dict, "mortar.life", &brick.life);
         check(strlen(dict_get_str(dict, "mortar.session")) == 36);
         check_equal(dict_set_str(answer, "mortar.session", brick.has_us ? "resumed" : "new"), 0);
         char boot[UUID_TEXT_SIZE];
@@ -144,7 +144,7 @@ static int name_move(const char *from, const char *to)
     if (at < 0 || strcmp(from, to) == 0)
         return MIN(at, 0);
     gfid_t gfid = brick.names[at].gfid;
-    (void)!name_remove(to);
+    (void)name_remove(to);
     check_equal(name_remove(from), 0);
     return name_add(to, &gfid);
 }
@@ -300,7 +300,7 @@ static void brick_fop(struct rpc_request *req)
             rpc_reply_error(req, RPC_GARBAGE_ARGS);
         } else if (brick.lose_done && brick.lose_done--) {
             if (brick.others_rename && name_at("moved") < 0)
-                (void)!name_move("new", "moved");
+                (void)name_move("new", "moved");
             if (brick.others_follow)
                 check_equal(name_add(fop_subject_name(op, &args), &others_gfid), 0);
             rpc_conn_close(req->conn);

@@ -15,7 +15,7 @@ static struct uid_list users_of(const struct volume *volume)
     struct uid_list users = { 0 };
 
     if (volume) /* it was checked before it was stored */
-        (void)!uid_list_parse(volume_option(volume, READ_ONLY_USERS_OPTION), &users);
+        (void)uid_list_parse(volume_option(volume, READ_ONLY_USERS_OPTION), &users);
     return users;
 }
 

@@ -229,7 +229,7 @@ static json_t *start_run(struct console *console, const json_t *request)
     json_auto_t *stored = NULL;
 
     /* A console that could not start with glusterd keeps its token too. */
-    (void)!local_file_read(console->glusterd->paths.work_dir, SETTINGS_DIR, SETTINGS_FILE, &stored);
+    (void)local_file_read(console->glusterd->paths.work_dir, SETTINGS_DIR, SETTINGS_FILE, &stored);
     const char *old = console->listener ? console->listener->site.token
                                         : field_text(stored, "token");
     access_token_make(token);
@@ -294,7 +294,7 @@ int console_open(struct glusterd *glusterd)
     if (ret < 0 && ret != -ENOENT)
         snprintf(console->error, ERROR_SIZE, "Cannot read " SETTINGS_FILE ": %s", strerror(-ret));
     if (json_object_size(settings) > 0)
-        (void)!console_turn_on(console, settings, console->error); /* logged below */
+        (void)console_turn_on(console, settings, console->error); /* logged below */
     if (console->error[0])
         log_error("console", 0, "the web console is not running: %s", console->error);
     glusterd->console = console;

@@ -192,7 +192,7 @@ static int child_wait(pid_t pid, const _Atomic bool *is_cancelled)
         if (watch < 0)
             env_sleep(CANCEL_POLL_MS * NS_PER_MS);
         else
-            (void)!env_poll(watch, POLLIN, env_now_ns() + CANCEL_POLL_MS * NS_PER_MS);
+            (void)env_poll(watch, POLLIN, env_now_ns() + CANCEL_POLL_MS * NS_PER_MS);
     }
     return status;
 }
@@ -203,7 +203,7 @@ static int outcome_read(int output, int status, char error[DELIVERY_ERROR_SIZE])
     char text[DELIVERY_ERROR_SIZE] = "";
     size_t bytes = 0;
 
-    (void)!env_preadv(output, &(struct iovec){ text, sizeof(text) - 1 }, 1, 0);
+    (void)env_preadv(output, &(struct iovec){ text, sizeof(text) - 1 }, 1, 0);
     while (text[bytes] >= ' ' && text[bytes] <= '~')
         bytes++;
     text[bytes] = '\0';
@@ -241,7 +241,7 @@ int delivery_post(const struct paths *paths, const struct receiver *receiver, co
         return -ENOMEM;
     hop(pool_default(), request_write_job, &request);
     int ret = request.ret < 0 ? request.ret : curl_run(&request, is_cancelled, error);
-    (void)!env_unlinkat(AT_FDCWD, request.path, 0); /* the run directory is emptied at boot */
+    (void)env_unlinkat(AT_FDCWD, request.path, 0); /* the run directory is emptied at boot */
     free(request.path);
     if (ret < 0 && !error[0])
         snprintf(error, DELIVERY_ERROR_SIZE, "cannot run curl: %s", strerror(-ret));

@@ -167,7 +167,7 @@ static ssize_t file_append(const json_t *events, int dir)
     if (ret >= 0 && st.st_size == 0)
         ret = dir_sync(dir);
     if (ret < 0) /* they are written again later */
-        (void)!env_ftruncate(fd, (uint64_t)st.st_size);
+        (void)env_ftruncate(fd, (uint64_t)st.st_size);
     return ret < 0 ? ret : (ssize_t)count;
 }
 

@@ -351,8 +351,8 @@ int monitor_new(struct glusterd *glusterd, struct monitor **ret_monitor)
     monitor->changed = json_object();
     monitor->changed_ns = UINT64_MAX;
     monitor->first_ns = monitor->due_ns = env_now_ns() + FIRST_REPORT_S * NS_PER_S;
-    (void)!option_parse_time_ns(env_variable("MORTAR_MONITOR_INTERVAL") ?: "0",
-                                &monitor->interval_min_ns);
+    (void)option_parse_time_ns(env_variable("MORTAR_MONITOR_INTERVAL") ?: "0",
+                               &monitor->interval_min_ns);
     fmutex_init(&monitor->reporting);
     int ret = local_file_read(glusterd->paths.work_dir, EVENTS_DIR, STATE_FILE, &monitor->saved);
     if (ret < 0 && ret != -ENOENT)

@@ -123,7 +123,7 @@ static bool batch_deliver(struct webhook *hook)
         if (event_deliver(hook, json_array_get(events, i)))
             settings->delivered = field_number(json_array_get(events, i), "id");
     FLOCK(&hook->all->saving);
-    (void)!list_save_locked(hook->all, NULL, NULL); /* at worst, a restart repeats events */
+    (void)list_save_locked(hook->all, NULL, NULL); /* at worst, a restart repeats events */
     return true;
 }
 
@@ -233,7 +233,7 @@ static json_t *add_run(struct webhooks *all, const json_t *request, const char *
     FLOCK(&all->saving);
     int ret = stored ? list_save_locked(all, stored, NULL) : -ENOMEM;
     if (ret == 0 && (ret = webhook_start(all, stored)) < 0)
-        (void)!list_save_locked(all, NULL, NULL);
+        (void)list_save_locked(all, NULL, NULL);
     if (ret < 0)
         return command_error(-1, -ret, "Cannot save the webhook: %s", strerror(-ret));
     events_record(all->glusterd, json_pack("[o]", webhook_event("WEBHOOK_ADDED", url, "added")));

@@ -89,7 +89,7 @@ static void announce(struct floating_address *address)
         const char *host;
         if (json_unpack(connection, "[isi]", &port, &host, &peer_port) == 0 &&
             env_ip_parse(host, &peer) == 0) /* after a failure, the client's timeout remains */
-            (void)!env_ip_tickle(&record->ip, (uint16_t)port, &peer, (uint16_t)peer_port);
+            (void)env_ip_tickle(&record->ip, (uint16_t)port, &peer, (uint16_t)peer_port);
     }
     address->announcements--;
 }

@@ -128,7 +128,7 @@ static bool ballot_run(struct floating_address *address, bool returns, uint64_t 
     fgroup_init_owned(&ballot->legs, 0, ballot_free, ballot);
     for (unsigned i = 0; i < config->members.count; i++) {
         ballot->voters += !config->members.list[i].is_suspended;
-        (void)!fgroup_start(&ballot->legs, "address vote", member_ask, ballot); /* one vote less */
+        (void)fgroup_start(&ballot->legs, "address vote", member_ask, ballot); /* one vote less */
     }
     fgroup_wait(&ballot->legs, is_won, ballot);
     const bool has_majority = is_won(ballot);

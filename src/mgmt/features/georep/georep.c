@@ -379,7 +379,7 @@ static json_t *session_command(struct errand *errand)
     if (ret == 0)
         workers_tell(errand);
     if (ret == 0 && !field_is(errand->session, "state", "Started"))
-        (void)!geo_sources_delete(change, errand->session); /* the worker may have been first */
+        (void)geo_sources_delete(change, errand->session); /* the worker may have been first */
     json_t *answer = change_answer(change, ret);
     json_object_set(answer, "keys", errand->keys);
     json_object_set_new(answer, "quantities",

@@ -149,7 +149,7 @@ void geo_broker_stop(void)
 {
     if (!broker.server)
         return;
-    (void)!env_unlinkat(AT_FDCWD, broker.path, 0); /* the next start clears it */
+    (void)env_unlinkat(AT_FDCWD, broker.path, 0); /* the next start clears it */
     rpc_server_stop(broker.server);
     rpc_server_free(TAKE(broker.server));
 }

@@ -57,7 +57,7 @@ static json_t *names_list(const json_t *directory)
     json_t *listing = json_pack("{s:[]}", "names");
 
     if (fd >= 0)
-        (void)!dir_each(fd, name_note, listing); /* health reports such a disk */
+        (void)dir_each(fd, name_note, listing); /* health reports such a disk */
     return listing;
 }
 

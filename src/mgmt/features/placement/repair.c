@@ -235,7 +235,7 @@ static void reminder_set(struct glusterd *glusterd, const struct volume *volume,
     json_auto_t *request = json_pack("{s:s, s:b}", "volume", volume->name, "on", is_on);
     CHANGE change = change_of(glusterd, request, NULL);
 
-    (void)!change_run(&change, reminder_prepare); /* the next round tries again */
+    (void)change_run(&change, reminder_prepare); /* the next round tries again */
 }
 
 /* A snapshot's new copy shares blocks only with what its brick has already. A survey shows a brick

@@ -29,8 +29,8 @@ json_t *trash_yield_here(const json_t *request, void *arg)
     field_put(demand, "command", json_string("ask"));
     field_put(demand, "what", json_string("trash-yield"));
     if (volume && demand) /* another failed allocation repeats it */
-        (void)!services_ask(glusterd->services, TRASH_SERVICE, volume, demand,
-                            env_now_ns() + LIMIT_S * NS_PER_S, &reply);
+        (void)services_ask(glusterd->services, TRASH_SERVICE, volume, demand,
+                           env_now_ns() + LIMIT_S * NS_PER_S, &reply);
     return command_ok();
 }
 

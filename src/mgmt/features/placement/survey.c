@@ -102,7 +102,7 @@ static int trees_list(struct listing *listing, int directory, const json_t *disk
             stray_note(listing, json_object_get(former, "path"));
     const int ret = directory_list(*listing, directory);
     if (ret == 0 && top >= 0) /* someone may be deleting them, which is no fault of the disk */
-        (void)!dir_each(top, earlier_directory_list, listing);
+        (void)dir_each(top, earlier_directory_list, listing);
     return ret;
 }
 

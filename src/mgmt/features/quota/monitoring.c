@@ -36,8 +36,8 @@ static void question_run(void *arg)
     const struct quota_inquiry *inquiry = question->inquiry;
 
     /* Without memory the survey stays empty. */
-    (void)!quota_survey(inquiry->glusterd, question->volume, NULL, inquiry->with_paths,
-                        inquiry->until_ns, &question->survey);
+    (void)quota_survey(inquiry->glusterd, question->volume, NULL, inquiry->with_paths,
+                       inquiry->until_ns, &question->survey);
 }
 
 static void owners_run(void *arg)

@@ -27,7 +27,7 @@ static int client_start(const struct paths *paths, const struct volume *volume)
                                   &pid);
     if (ret < 0)
         return ret;
-    (void)!child_await(pid, 0); /* it goes into the background at once, or prints why not */
+    (void)child_await(pid, 0); /* it goes into the background at once, or prints why not */
     return TAKE_FD(result);
 }
 

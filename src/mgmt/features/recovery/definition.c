@@ -136,7 +136,7 @@ static int spare_write(int dir, const char *text)
     memset(mempcpy(padded, text, bytes), ' ', wanted - bytes);
     ret = file_write_at(fd, padded, needed, 0);
     if (ret == 0) /* a full disk does without the reserve */
-        (void)!file_write_at(fd, padded + needed, wanted - needed, needed);
+        (void)file_write_at(fd, padded + needed, wanted - needed, needed);
     return ret ?: env_fsync(fd, false);
 }
 
@@ -160,7 +160,7 @@ int definition_store(int root, const struct volume *definition, unsigned index)
     ret = env_renameat2(dir, DEFINITION_SPARE_FILE, dir, DEFINITION_FILE, RENAME_EXCHANGE);
     if (ret == -ENOENT || ret == -EINVAL) { /* the first time, or the file system cannot exchange */
         ret = env_renameat2(dir, DEFINITION_SPARE_FILE, dir, DEFINITION_FILE, 0);
-        (void)!spare_write(dir, text); /* it only reserves space */
+        (void)spare_write(dir, text); /* it only reserves space */
     }
     return ret ?: env_fsync(dir, false);
 }

@@ -86,7 +86,7 @@ void grant_added_warn(struct change *change, const char *name, const struct gran
     const char *list = client_grants(change->before, name, change->volume);
     struct grant closest = { 0 };
 
-    (void)!grant_choose(list, added->directory, &closest); /* a first grant has none */
+    (void)grant_choose(list, added->directory, &closest); /* a first grant has none */
     for (struct grant old; grant_next(&list, &old);) {
         const bool is_above = grant_contains(&old, added->directory);
         const bool is_below = grant_contains(added, old.directory);

@@ -411,8 +411,8 @@ static int attempt_run(struct creation *creation, change_fn *begin, change_fn *e
     if (ret < 0 && has_begun && !snapshots_are_ending() &&
         snapshot_abort(glusterd, running.id) == 0) {
         AUTO_FREE char *problem = NULL; /* the leader goes on with what is left */
-        (void)!snapshot_settle(glusterd, running.id, env_now_ns() + CLEANUP_LIMIT_S * NS_PER_S,
-                               &problem);
+        (void)snapshot_settle(glusterd, running.id, env_now_ns() + CLEANUP_LIMIT_S * NS_PER_S,
+                              &problem);
     }
     return ret;
 }
@@ -620,7 +620,7 @@ void snapshot_resume(struct glusterd *glusterd, const char *id)
         if (ret == 0 && !*record->source)
             limits_apply(glusterd, reply);
         if (ret < 0 && !snapshots_are_ending())
-            (void)!snapshot_abort(glusterd, id); /* otherwise the next round tries again */
+            (void)snapshot_abort(glusterd, id); /* otherwise the next round tries again */
     }
     operation_fini(&creation.operation);
 }

@@ -41,7 +41,7 @@ static void copies_report(const json_t *replies, uint64_t began_ns)
         least = (double)copied / (double)total;
         left_s = job_estimate(began_ns, copied, total - copied);
     }
-    (void)!progress_note_estimate("Copying the bricks", least, left_s);
+    (void)progress_note_estimate("Copying the bricks", least, left_s);
 }
 
 static bool may_return(const json_t *reply)
@@ -96,7 +96,7 @@ int copies_finish(struct operation *operation)
             return ret ?: quorum_check_sources(&operation->change, record);
         until_ns = absent ? MIN(until_ns, absence_limit_ns(record)) : UINT64_MAX;
         if (absent) {
-            (void)!progress_note("Waiting for brick %s:%s", absent->host, absent->path);
+            (void)progress_note("Waiting for brick %s:%s", absent->host, absent->path);
             env_sleep(RETRY_MS * NS_PER_MS);
         } else {
             copies_report(replies, began_ns);

@@ -228,7 +228,7 @@ static int program_follow(struct restoring *restoring)
                                 : MIN((size_t)st.st_size / sizeof(struct path_result),
                                       restoring->count);
         job_progress(&restoring->job, done, restoring->count);
-        (void)!progress_note("Restored %zu of %zu names", done, restoring->count);
+        (void)progress_note("Restored %zu of %zu names", done, restoring->count);
         env_sleep(POLL_MS * NS_PER_MS);
     }
     fgroup_wait(&group, NULL, NULL);

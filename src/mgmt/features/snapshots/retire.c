@@ -19,7 +19,7 @@ static void run_directory_remove(const struct paths *paths, const char *kind, co
     json_auto_t *path = json_sprintf("%s/%s/%s", paths->run_dir, kind, id);
 
     if (path)
-        (void)!env_unlinkat(AT_FDCWD, json_string_value(path), AT_REMOVEDIR);
+        (void)env_unlinkat(AT_FDCWD, json_string_value(path), AT_REMOVEDIR);
 }
 
 int step_retire(struct step *step)
@@ -37,7 +37,7 @@ int step_retire(struct step *step)
         return -EAGAIN;
     services_wait(step->glusterd->services, volume, until_ns);
     if (brick_files_make(paths, volume, (unsigned)step->index, &files) == 0) {
-        (void)!env_unlinkat(AT_FDCWD, files.log, 0); /* an earlier attempt may have */
+        (void)env_unlinkat(AT_FDCWD, files.log, 0); /* an earlier attempt may have */
         brick_files_fini(&files);
     }
     run_directory_remove(paths, "vols", record->id);

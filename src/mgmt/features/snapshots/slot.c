@@ -433,7 +433,7 @@ int slot_check_copy(struct slot *slot)
 
     if (root < 0 || !has_label(root, &id))
         return root < 0 ? root : -ENOENT;
-    (void)!env_fgetxattr(root, "trusted.gfid", &top, sizeof(top)); /* a start adds a missing one */
+    (void)env_fgetxattr(root, "trusted.gfid", &top, sizeof(top)); /* a start adds a missing one */
     if (!gfid_is_root(&top))
         return -EUCLEAN;
     return slot->entry->stage == STAGE_FILLING ? -EINPROGRESS : slot_check_filled(slot);

@@ -494,7 +494,7 @@ static void moved_copy_accept(void *path)
     AUTO_FD root = brick_dir_open(path);
 
     if (root >= 0)
-        (void)!undo_dir_accept(root);
+        (void)undo_dir_accept(root);
 }
 
 int snapshot_brick_prepare(const struct paths *paths, const struct volume *volume, unsigned index,

@@ -117,7 +117,7 @@ static void orphan_end(struct glusterd *glusterd, const struct snapshot *record)
 {
     gfid_t owner = gfid_null;
 
-    (void)!gfid_parse(record->owner, &owner); /* without one, nobody runs it */
+    (void)gfid_parse(record->owner, &owner); /* without one, nobody runs it */
     json_auto_t *reply = server_call(glusterd, &owner,
                                      json_pack("{s:s, s:s}", "command", "snapshot-running", "id",
                                                record->id),

@@ -231,7 +231,7 @@ static uint64_t own_files_measure(int store, const struct sample *sample)
     const uint64_t earlier = own.shared ? ranges_merge(own.shared) : 0;
 
     if (store >= 0)
-        (void)!dir_each(store, own_file_measure, &own); /* the rest counts as other data */
+        (void)dir_each(store, own_file_measure, &own); /* the rest counts as other data */
     return own.bytes + (own.shared ? ranges_merge(own.shared) - earlier : 0);
 }
 

@@ -108,9 +108,9 @@ static bool start_slot_take(struct keeper *keeper)
         fcond_wait(&bricks->changed, &bricks->mutex, "the pool");
     while (bricks->starting >= STARTS_MAX && keeper->is_wanted && !bricks->is_ending &&
            env_now_ns() < bricks->last_start_ns + START_STALL_S * NS_PER_S)
-        (void)!fcond_wait_until(&bricks->changed, &bricks->mutex, "other bricks' starts",
-                                bricks->last_start_ns +
-                                    START_STALL_S * NS_PER_S); /* looked at above */
+        (void)fcond_wait_until(&bricks->changed, &bricks->mutex, "other bricks' starts",
+                               bricks->last_start_ns +
+                                   START_STALL_S * NS_PER_S); /* looked at above */
     if (!keeper->is_wanted || bricks->is_ending)
         return false;
     bricks->starting++;
@@ -304,7 +304,7 @@ static bool keeper_watch_end(struct keeper *keeper)
         uint64_t until_ns = keeper->ended_ns ? keeper->ended_ns + END_LIMIT_S * NS_PER_S
                                              : keeper->ping_ns;
         /* late or woken: the same is looked at */
-        (void)!fcond_wait_until(&keeper->changed, &bricks->mutex, "brick", until_ns);
+        (void)fcond_wait_until(&keeper->changed, &bricks->mutex, "brick", until_ns);
     }
     return keeper->has_died;
 }

@@ -95,7 +95,7 @@ json_t *keeper_report(struct keeper *keeper, bool must_test, uint64_t until_ns)
 
     keeper_process(keeper, &process);
     if (process.socket) /* a failure leaves no report */
-        (void)!keeper_ask_changes(keeper, &process, &wanted, &report);
+        (void)keeper_ask_changes(keeper, &process, &wanted, &report);
     brick_process_fini(&process);
     return report;
 }

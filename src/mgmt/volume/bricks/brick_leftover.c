@@ -92,7 +92,7 @@ static void position_load(void *arg)
         return;
     }
     close_auto(&search->file);
-    (void)!env_unlinkat(search->root, POSITION_PATH, 0); /* the open tells */
+    (void)env_unlinkat(search->root, POSITION_PATH, 0); /* the open tells */
     search->file = env_openat(search->root, POSITION_PATH, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC,
                               0600);
     search->position = json_pack("{s:O, s:I}", "basis", search->basis, "total",

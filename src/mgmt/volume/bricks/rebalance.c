@@ -209,8 +209,8 @@ json_t *task_change(struct change *change, change_fn *prepare)
     if (ret < 0)
         return change_answer(change, ret);
     /* A brick that is down does not undo the change, and the progress shows it. */
-    (void)!servers_wait_volume(change->glusterd, change->volume, false,
-                               env_now_ns() + SERVICE_LIMIT_S * NS_PER_S, error);
+    (void)servers_wait_volume(change->glusterd, change->volume, false,
+                              env_now_ns() + SERVICE_LIMIT_S * NS_PER_S, error);
     return add_progress(change_answer(change, 0), change->glusterd, change->volume);
 }
 

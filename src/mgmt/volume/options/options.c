@@ -203,7 +203,7 @@ static json_t *quantity_describe(const struct volume_option *option, const char 
                                  : json_string(human_bytes((long long)amount.bytes).text);
     if ((option->type->type == OPT_TIME && option_parse_time_ns(text, &value) == 0) ||
         (option->unit_ns && option_parse_int(text, &count) == 0 &&
-         !__builtin_mul_overflow(count, option->unit_ns, &value)))
+         !ckd_mul(&value, count, option->unit_ns)))
         return json_string(human_duration(value).text);
     return NULL;
 }

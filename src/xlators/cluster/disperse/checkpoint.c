@@ -361,7 +361,7 @@ static void name_stale_bricks(const struct disperse_burst *burst, struct dict *x
         return;
     AUTO_FREE char *ids = brick_ids_text(cluster->xl, cluster->all & ~burst->current, "");
     if (ids)
-        (void)!dict_set_str(xdata, STALE_BRICKS_KEY, ids);
+        (void)dict_set_str(xdata, STALE_BRICKS_KEY, ids);
 }
 
 /* All fragments get the latest times, which a STAT has shown. Without memory they differ. */

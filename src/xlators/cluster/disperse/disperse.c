@@ -38,8 +38,8 @@ static void checkpoint_for_foreign_readers(struct disperse *disperse, struct cal
     AUTO(dict) xdata = dict_new();
     struct fsync_reply reply = { 0 };
     if (xdata && dict_set_int(xdata, ORDERING_KEY, 1) == 0)
-        (void)!disperse_sync(disperse, call, FOP_FSYNC,
-                             &(struct fsync_args){ .fd = fd, .xdata = xdata }, &reply);
+        (void)disperse_sync(disperse, call, FOP_FSYNC,
+                            &(struct fsync_args){ .fd = fd, .xdata = xdata }, &reply);
     fsync_reply_fini(&reply);
 }
 

@@ -32,7 +32,7 @@ int heal_fragment_block(struct heal *heal, uint64_t offset, unsigned sink)
     ret = is_current ? span_repair(heal, burst, offset) : -EAGAIN;
     if (!is_current && heal_inspect(heal, NULL) == 0 && (heal->present & BRICK_BIT(sink)) &&
         !heal->healer->ops->is_dirty(heal, sink))
-        (void)!marks_request_heal(&burst->view, BRICK_BIT(sink), heal->inode, S_IFREG); /* later */
+        (void)marks_request_heal(&burst->view, BRICK_BIT(sink), heal->inode, S_IFREG); /* later */
     claim_finish(&claim);
     return ret;
 }

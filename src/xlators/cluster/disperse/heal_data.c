@@ -227,8 +227,8 @@ static uint64_t sinks_next_data(struct heal *heal, brick_set sinks, uint64_t off
     const uint64_t last = INT64_MAX / data_count;
     uint64_t next = last;
 
-    (void)!heal_send(heal, sinks, FOP_SEEK, seek, .fd = heal->fd, .offset = offset / data_count,
-                     .what = SEEK_FOR_DATA); /* each result is looked at below */
+    (void)heal_send(heal, sinks, FOP_SEEK, seek, .fd = heal->fd, .offset = offset / data_count,
+                    .what = SEEK_FOR_DATA); /* each result is looked at below */
     for_each_brick(i, sinks) {
         const int ret = heal->fan->leg[i].ret;
         const uint64_t own = ret >= 0 ? heal_reply(heal, i)->seek.offset : ret == -ENXIO ? last : 0;

@@ -103,7 +103,7 @@ static void batch_repair(struct catch_up *state, void **next, size_t count, bool
     if (small.sinks)
         batch_fill(state, next, &small);
     else
-        (void)!repair_names(burst, sinks, state->names, next, count, NULL);
+        (void)repair_names(burst, sinks, state->names, next, count, NULL);
     burst_leave(state->claim);
     small_fragments_end(&small);
 }

@@ -79,7 +79,7 @@ static bool is_candidate(const struct small_fragments *batch, const struct heal 
 
 static bool is_absent_from(struct heal *heal, brick_set bricks)
 {
-    (void)!heal_send(heal, bricks, FOP_LOOKUP, lookup, .inode = heal->inode, .name = "");
+    (void)heal_send(heal, bricks, FOP_LOOKUP, lookup, .inode = heal->inode, .name = "");
     return bricks_within(bricks, legs_absent(heal->fan));
 }
 

@@ -209,7 +209,7 @@ static void note_difference(const struct inquiry *inquiry, const struct survey *
     if (!survey_differs(survey) || survey_dirty(survey, 1))
         return;
     const struct cluster_view view = view_internal(cluster, PID_SELF_HEAL);
-    (void)!marks_request_heal(&view, survey->known & view.members, inode, survey->type); /* later */
+    (void)marks_request_heal(&view, survey->known & view.members, inode, survey->type); /* later */
 }
 
 int disperse_damage_error(struct disperse *disperse, struct inode *inode, brick_set lacking)

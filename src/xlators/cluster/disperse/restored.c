@@ -244,9 +244,9 @@ void restored_tend(struct disperse *disperse)
         return;
     for_each_brick(i, stamps->stored & ~stamps->behind)
         if ((stamps->due & BRICK_BIT(i)) || stamps->of[i].stamp == 0)
-            (void)!stamp_raise(stamps, i);
+            (void)stamp_raise(stamps, i);
     for_each_brick(i, stamps->stored)
-        (void)!floors_record(stamps, i);
+        (void)floors_record(stamps, i);
 }
 
 /* The flagged bricks whose deep mark is in place. With `clears`, they lose the flag. */

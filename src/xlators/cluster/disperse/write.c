@@ -368,7 +368,7 @@ static int change_space(struct update *update, enum fop op, const void *args)
         ret = allocate(update, start, start + bytes);
     const uint64_t size = update->burst->size;
     if (ret == -ENOSPC && op != FOP_DISCARD && start + bytes > size)
-        (void)!resize(update, size, false); /* frees it on the bricks that had the space */
+        (void)resize(update, size, false); /* frees it on the bricks that had the space */
     if (ret == 0 && !keeps_size && start + bytes > size)
         return grow_over_allocation(update, start, start + bytes);
     return ret < 0 || update->has_run ? ret : resize(update, size, false); /* for the reply */

@@ -99,7 +99,7 @@ void dht_layout_confirm(struct dht *dht, struct inode *dir)
     DIR_VIEW view = { 0 };
 
     if (dht_dir_read(dht, dir, &view) == 0)
-        (void)!dht_layout_edit(dht, &view, NULL, NULL);
+        (void)dht_layout_edit(dht, &view, NULL, NULL);
 }
 
 static int plan_for(struct dht *dht, const struct dir_view *view, struct layout *layout,

@@ -413,7 +413,7 @@ static void complete_replacement(struct dht *dht, const struct dir_view *view)
         if (dht_entry_resolve(dht, &admin, &entry) == 0 && entry.cached == dht->subvol[i] &&
             dht_dir_view(dht, &admin, &args, gfid, &renamed) == 0 &&
             replaces_empty_dir(dht, &renamed)) {
-            (void)!repair_name(dht, &admin, &args, &renamed);
+            (void)repair_name(dht, &admin, &args, &renamed);
             return;
         }
     }

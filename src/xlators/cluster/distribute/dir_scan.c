@@ -61,7 +61,7 @@ static int reveal(const struct purge *purge, const struct dirent_entry *dirent)
 
     if (dht_entry_resolve(purge->dht, purge->call, &entry) == 0 && dht_entry_is_dir(&entry) &&
         entry.cached != entry.hashed)
-        (void)!dht_dir_lookup(purge->dht, purge->call, &args, &entry.found.stat.gfid, &found);
+        (void)dht_dir_lookup(purge->dht, purge->call, &args, &entry.found.stat.gfid, &found);
     return -ENOTEMPTY;
 }
 

@@ -122,7 +122,7 @@ static bool distribute_passes_through(const struct xlator *xl)
     bool was_shrunk = false;
 
     if (!xl->inited) /* the options are not stored in the state yet */
-        (void)!option_parse_bool(option_set_get(&xl->options, "was-shrunk") ?: "off", &was_shrunk);
+        (void)option_parse_bool(option_set_get(&xl->options, "was-shrunk") ?: "off", &was_shrunk);
     return xl->child_count == 1 && !dht->is_active && !was_shrunk;
 }
 

@@ -334,7 +334,7 @@ int dht_entries_finish(struct dht *dht, struct call *call, struct lockset *locks
     lockset_release(locks);
     for (uint32_t i = 0; i < count; i++)
         entries[i].searches_all = true;
-    (void)!dht_entries_lock(dht, call, locks, entries, count); /* the result stands anyway */
+    (void)dht_entries_lock(dht, call, locks, entries, count); /* the result stands anyway */
     return result;
 }
 

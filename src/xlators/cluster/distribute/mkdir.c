@@ -354,7 +354,7 @@ static int rmdir_last(struct dht *dht, struct call *call, const struct dht_entry
     if (ret >= 0)
         last->covers = dict_get(out->xdata, COVER_KEY) ? connections : 0;
     if (leaves_tombstone && (ret >= 0 ? !dict_get(out->xdata, COVER_KEY) : ret == -ENOTCONN))
-        (void)!dht_sync_dir_everywhere(dht, in->parent, last, entry->connections); /* it is late */
+        (void)dht_sync_dir_everywhere(dht, in->parent, last, entry->connections); /* it is late */
     return ret;
 }
 

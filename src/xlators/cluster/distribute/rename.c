@@ -112,7 +112,7 @@ static void finish_replacement(const struct renaming *renaming, uint64_t connect
 
     if (dht_sync_dir(from->cached, to->parent, connections) < 0)
         return;
-    (void)!dht_replace_finish(renaming->call, from, to);
+    (void)dht_replace_finish(renaming->call, from, to);
     if (from->has_linkto)
         dht_linkto_remove(renaming->call, from->hashed, from);
 }
@@ -126,7 +126,7 @@ static void tidy_up(const struct renaming *renaming, struct lockset *locks, uint
         return;
     }
     if (to->cached && to->cached != to->hashed)
-        (void)!dht_linkto_swap(renaming->call, to, &from->found.stat, from->cached);
+        (void)dht_linkto_swap(renaming->call, to, &from->found.stat, from->cached);
     if (from->has_linkto)
         dht_leftover_remove(renaming->dht, renaming->call, locks, from, to->parent);
 }
@@ -295,7 +295,7 @@ static int spread_dir_rename(const struct renaming *renaming, const gfid_t *gfid
         return ret;
     }
     /* So that later renames never meet an older tree. A failure leaves the rest to lookups. */
-    (void)!dht_sync_dir_everywhere(dht, renaming->to->parent, first, connections);
+    (void)dht_sync_dir_everywhere(dht, renaming->to->parent, first, connections);
     if (dht_all_connections(dht) != connections)
         return -EAGAIN;
     lockset_release_later(dht, &guards, renaming->call);

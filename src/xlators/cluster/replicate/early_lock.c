@@ -48,7 +48,7 @@ static void offer(const struct replica_burst *burst, struct early_lock *early, u
     early->bursts = bursts;
     fcond_wake_all(&state->base.changed);
     while (bursts > 0 && state->early_lock == early && env_now_ns() < until_ns)
-        (void)!fcond_wait_until(&state->base.changed, mutex, "a change of the name", until_ns);
+        (void)fcond_wait_until(&state->base.changed, mutex, "a change of the name", until_ns);
     if (state->early_lock == early)
         withdraw_locked(state);
 }

@@ -273,7 +273,7 @@ static int run_mknod(struct txn *txn, const struct mknod_args *in, struct mknod_
     const struct replica_burst *data = reserve(txn, &txn->created, inode, MARK_DATA);
     AUTO(dict) xdata = data ? compound_create_request(data, NULL, in->xdata) : NULL;
     if (xdata && length > EARLY_WRITE_FILE_BYTES_MAX)
-        (void)!dict_set_int(xdata, NEW_LENGTH_KEY, length); /* else it begins empty */
+        (void)dict_set_int(xdata, NEW_LENGTH_KEY, length); /* else it begins empty */
     if (xdata)
         args.xdata = xdata;
     return txn_run(txn, FOP_MKNOD, &args, out);
@@ -432,7 +432,7 @@ int replicate_entry(struct replicate *rep, struct call *call, enum fop op, const
         ret = finish_on_spare(rep, call, &entries, stat);
     }
     if (ret >= 0 && txn.sizes_differ && !creates_inode(op))
-        (void)!replicate_restat(rep, fop_reply_stat(op, reply)); /* the change itself is done */
+        (void)replicate_restat(rep, fop_reply_stat(op, reply)); /* the change itself is done */
     return ret;
 }
 

@@ -97,12 +97,12 @@ void post_op_run(struct burst *base)
     struct replica_burst *burst = (struct replica_burst *)base;
 
     if (burst->is_suspended)
-        (void)!pre_op_resume(base); /* else only the unlock is left */
+        (void)pre_op_resume(base); /* else only the unlock is left */
     post_op_sync(burst);
     /* A brick that is away keeps our mark. Unless it is blamed, it would outrank one clean copy,
      * and self-heal would compare the whole block. It lacks nothing, so a failure is harmless. */
     if (base->was_settled && burst->active && view_alive(&burst->view) != burst->view.members)
-        (void)!blame_all_but(burst, view_alive(&burst->view));
+        (void)blame_all_but(burst, view_alive(&burst->view));
     if (burst->may_differ || burst->is_ahead) {
         sources_invalidate(burst->rep, burst->inode); /* no recall follows our own mark */
         post_op_unlock(burst, burst->active & ~burst->marked, 1);

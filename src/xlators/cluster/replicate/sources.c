@@ -447,7 +447,7 @@ static void lease_obtain(struct replicate *rep, struct replica_inode *state, str
             return;
         state->lease_retry_ns = env_now_ns() + CACHE_NS / 10;
     }
-    (void)!refresh(rep, inode, NULL);
+    (void)refresh(rep, inode, NULL);
 }
 
 static int find_current(struct replicate *rep, struct replica_inode *state, struct inode *inode,

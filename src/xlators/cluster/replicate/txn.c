@@ -223,7 +223,7 @@ static int demote(struct txn *txn, brick_set losers)
 void txn_revoke(struct txn *txn)
 {
     if (txn->to_revoke)
-        (void)!demote(txn, txn->to_revoke); /* it fails only if quorum is lost */
+        (void)demote(txn, txn->to_revoke); /* it fails only if quorum is lost */
     txn->to_revoke = 0;
 }
 

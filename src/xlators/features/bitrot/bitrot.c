@@ -95,7 +95,7 @@ static int creation_serve(struct bitrot *bitrot, struct call *call, enum fop op,
         return ret;
     AUTO(inode) inode = inode_find(bitrot->xl->graph->inodes, &stat->gfid);
     if (inode && slot_get(&inode->slots, bitrot->xl))
-        (void)!inode_work(bitrot, inode, NULL, NULL); /* a failure leaves it unloaded */
+        (void)inode_work(bitrot, inode, NULL, NULL); /* a failure leaves it unloaded */
     closer_note(bitrot, &stat->gfid, false);
     return ret;
 }
@@ -265,7 +265,7 @@ static bool bitrot_passes_through(const struct xlator *xl)
 
     if (xl->inited)
         return !((const struct bitrot *)xl->state)->is_on;
-    (void)!option_parse_bool(option_set_get(&xl->options, "bitrot") ?: "off", &is_on);
+    (void)option_parse_bool(option_set_get(&xl->options, "bitrot") ?: "off", &is_on);
     return !is_on;
 }
 
@@ -322,7 +322,7 @@ static void open_hop(void *arg)
     if (home->dir < 0)
         return;
     own_dirs_remove(home->root, SUMS_DIR_PREFIX, name);
-    (void)!env_mkdirat(home->dir, SUMS_BAD_DIR, 0700); /* the open tells */
+    (void)env_mkdirat(home->dir, SUMS_BAD_DIR, 0700); /* the open tells */
     bitrot->bad_dir = env_openat(home->dir, SUMS_BAD_DIR, flags, 0);
     ret = progress_open(bitrot);
     if (ret < 0) { /* no later process may trust what this one leaves unsynced */
@@ -342,8 +342,8 @@ static bool room_await(struct bitrot *bitrot)
     HOLD(&bitrot->mutex);
 
     if (!bitrot->is_stopping)
-        (void)!fcond_wait_until(&bitrot->changed, &bitrot->mutex, "room on the disk",
-                                env_now_ns() + ROOM_RETRY_S * NS_PER_S);
+        (void)fcond_wait_until(&bitrot->changed, &bitrot->mutex, "room on the disk",
+                               env_now_ns() + ROOM_RETRY_S * NS_PER_S);
     return !bitrot->is_stopping;
 }
 

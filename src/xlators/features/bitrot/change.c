@@ -714,7 +714,7 @@ int bitrot_fsync(struct xlator *xl, struct call *call, const struct fsync_args *
     const int ret = fop_fsync(first_child(xl), call, in, out);
 
     if (ret == -EIO || ret == -ENOSPC || ret == -EDQUOT)
-        (void)!inode_work(xl->state, in->fd->inode, doubt_raise, NULL);
+        (void)inode_work(xl->state, in->fd->inode, doubt_raise, NULL);
     if (ret >= 0)
         reply_correct(xl->state, FOP_FSYNC, out, false);
     return ret;

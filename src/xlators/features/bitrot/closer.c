@@ -96,7 +96,7 @@ static size_t batch_take(struct bitrot *bitrot, struct closing *batch)
         if (due_ns == UINT64_MAX)
             fcond_wait(&bitrot->changed, &bitrot->mutex, "a file to close");
         else if (env_now_ns() < due_ns) /* either way, look again */
-            (void)!fcond_wait_until(&bitrot->changed, &bitrot->mutex, "signing time", due_ns);
+            (void)fcond_wait_until(&bitrot->changed, &bitrot->mutex, "signing time", due_ns);
         else
             count = due_take_locked(bitrot, due_ns == idle_ns ? &bitrot->idle : &bitrot->queue,
                                     wait_ns, batch);

@@ -196,7 +196,7 @@ static void index_remove(void *arg)
     char name[UUID_TEXT_SIZE];
 
     /* The next listing tries again. */
-    (void)!env_unlinkat(bitrot->bad_dir, gfid_format(&listing->gfid, name), 0);
+    (void)env_unlinkat(bitrot->bad_dir, gfid_format(&listing->gfid, name), 0);
     HOLD(&bitrot->mutex);
     for (void *marks = map_next(&bitrot->unfiled, NULL), *next; marks; marks = next) {
         next = map_next(&bitrot->unfiled, marks);

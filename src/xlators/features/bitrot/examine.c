@@ -176,7 +176,7 @@ static void marks_update(struct file *file, uint64_t span, const uint8_t before[
     progress_note_bad(file->bitrot, detected);
     if (acquits && env_fsync(file->fd, false) < 0)
         return;
-    (void)!marks_put(file, span, after, is_durable || acquits); /* or they are in memory */
+    (void)marks_put(file, span, after, is_durable || acquits); /* or they are in memory */
 }
 
 /* The checksum of a bad block lets a stale copy repair it. In a doubted file it may be too old. */

@@ -38,8 +38,8 @@ void table_prune_one(const struct sums_home *home, const gfid_t *gfid)
     if (fd != -ENOENT)
         return;
     /* Most files have none, and the next scrub tries again. */
-    (void)!env_unlinkat(home->dir, sums_table_path(gfid, SUMS_TABLE_SUFFIX, path), 0);
-    (void)!env_unlinkat(home->dir, sums_table_path(gfid, "", path), 0);
+    (void)env_unlinkat(home->dir, sums_table_path(gfid, SUMS_TABLE_SUFFIX, path), 0);
+    (void)env_unlinkat(home->dir, sums_table_path(gfid, "", path), 0);
 }
 
 static int table_prune(const char *name, void *home)
@@ -60,5 +60,5 @@ void tables_prune(const struct sums_home *home, unsigned first_byte)
     snprintf(name, sizeof(name), "%02x", first_byte);
     AUTO_FD dir = env_openat(home->dir, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
     if (dir >= 0) /* the next pass tries again */
-        (void)!dir_names_each(dir, table_prune, (void *)(uintptr_t)home);
+        (void)dir_names_each(dir, table_prune, (void *)(uintptr_t)home);
 }

@@ -57,8 +57,8 @@ static int blocks_write(int fd, const void *arg)
             continue;
         assert(repair->examined->failed >> i & 1);
         if ((repair->examined->unreadable >> i & 1) && block_bytes(repair, i) < SUM_BLOCK_BYTES)
-            (void)!env_fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset,
-                                 SUM_BLOCK_BYTES); /* the write tells */
+            (void)env_fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset,
+                                SUM_BLOCK_BYTES); /* the write tells */
         ret = file_write_at(fd, repair->data + i * SUM_BLOCK_BYTES, block_bytes(repair, i), offset);
     }
     return ret;
@@ -158,7 +158,7 @@ static int block_spoil(struct file *file, void *arg)
     marks[repair->number % SPAN_BLOCKS] = be32toh(report.verdict) >= BLOCK_BAD ? MARK_BAD
                                                                                : MARK_DOUBTFUL;
     if (ret == 0)
-        (void)!marks_put(file, span, marks, true); /* or they are in memory */
+        (void)marks_put(file, span, marks, true); /* or they are in memory */
     return ret ?: sums_put(file, repair->number, 1, &sum)
                ?: env_fsync(file->state->table < 0 ? file->fd : file->state->table, false);
 }
@@ -178,8 +178,8 @@ static int request_parse(const struct ipc_args *in, gfid_t *ret_gfid, struct rep
     if (dict_get(in->xdata, BITROT_IS_CURRENT_KEY))
         settled = UINT32_MAX;
     else
-        (void)!dict_get_int(in->xdata, BITROT_SETTLED_KEY, &settled); /* none without it */
-    (void)!dict_get_int(in->xdata, BITROT_OUTVOTED_KEY, &outvoted);   /* none without it */
+        (void)dict_get_int(in->xdata, BITROT_SETTLED_KEY, &settled); /* none without it */
+    (void)dict_get_int(in->xdata, BITROT_OUTVOTED_KEY, &outvoted);   /* none without it */
     *ret_gfid = span.gfid;
     *ret_repair = (struct repair){ .number = be64toh(span.number),
                                    .data = data ? data->data : NULL,

@@ -129,7 +129,7 @@ void progress_close(struct bitrot *bitrot)
 
 static void save_hop(void *bitrot)
 {
-    (void)!progress_write(bitrot); /* after a restart, some files are checked twice */
+    (void)progress_write(bitrot); /* after a restart, some files are checked twice */
 }
 
 void progress_note_bad(struct bitrot *bitrot, unsigned blocks)
@@ -396,9 +396,9 @@ static bool sweep_await(struct bitrot *bitrot, uint64_t not_before_ns, struct sw
         }
         pause_show_locked(bitrot);
         const uint64_t wait_s = due_s > now_s() ? MIN(due_s - now_s(), LOOK_EVERY_S) : LOOK_EVERY_S;
-        (void)!fcond_wait_until(&bitrot->changed, &bitrot->mutex, "next scrub",
-                                MAX(not_before_ns,
-                                    env_now_ns() + (may_run ? wait_s * NS_PER_S : NS_PER_S / 10)));
+        (void)fcond_wait_until(&bitrot->changed, &bitrot->mutex, "next scrub",
+                               MAX(not_before_ns,
+                                   env_now_ns() + (may_run ? wait_s * NS_PER_S : NS_PER_S / 10)));
     }
     return false;
 }

@@ -31,7 +31,7 @@ int size_restore(struct file *file, void *unused)
         ret = marks_get(file, block / SPAN_BLOCKS, marks);
         marks[block % SPAN_BLOCKS] = marks[block % SPAN_BLOCKS] ?: MARK_UNREADABLE;
         if (ret == 0)
-            (void)!marks_put(file, block / SPAN_BLOCKS, marks, false); /* or a scrub does */
+            (void)marks_put(file, block / SPAN_BLOCKS, marks, false); /* or a scrub does */
     }
     ret = ret ?: file_mend(file, resize, &size);
     if (ret < 0)

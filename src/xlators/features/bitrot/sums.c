@@ -38,7 +38,7 @@ static void table_drop(struct file *file, const char *suffix, int *fd)
 
     if (*fd >= 0 &&
         env_unlinkat(home->dir, sums_table_path(&file->inode->gfid, suffix, path), 0) == 0)
-        (void)!env_ftruncate(*fd, 0);
+        (void)env_ftruncate(*fd, 0);
     table_close(home, fd);
 }
 
@@ -150,7 +150,7 @@ void file_doubt(struct file *file)
     state->is_doubted = true;
     bounds_drop(file->bitrot, &file->inode->gfid);
     doubted.run = SUMS_RUN_DOUBTED;
-    (void)!sums_anchor_write(file->fd, &doubted);
+    (void)sums_anchor_write(file->fd, &doubted);
     closer_note(file->bitrot, &file->inode->gfid, false);
 }
 

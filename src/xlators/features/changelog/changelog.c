@@ -144,7 +144,7 @@ static bool changelog_passes_through(const struct xlator *xl)
 
     if (xl->inited)
         return !((const struct changelog *)xl->state)->is_on;
-    (void)!option_parse_bool(option_set_get(&xl->options, "changelog") ?: "off", &is_on);
+    (void)option_parse_bool(option_set_get(&xl->options, "changelog") ?: "off", &is_on);
     return !is_on;
 }
 

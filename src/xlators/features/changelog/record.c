@@ -241,7 +241,7 @@ static void creation_plan(struct request *request, const struct inode *parent, c
     if (request->op == FOP_MKDIR && is_daemon(request->call, "rebalance") &&
         request->call->pid == PID_REBALANCE)
         return;
-    (void)!dict_get_gfid(xdata, "gfid-req", &gfid); /* null otherwise */
+    (void)dict_get_gfid(xdata, "gfid-req", &gfid); /* null otherwise */
     name_add(request, JOURNAL_ADDED, parent, name, &(struct iatt){ .gfid = gfid });
     request->records[0].flags |= JOURNAL_IS_NEW;
     if (gfid_is_null(&gfid) || (request->op != FOP_CREATE && request->op != FOP_PUT))

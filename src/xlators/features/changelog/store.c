@@ -310,7 +310,7 @@ static int store_restart(struct journal_store *store, uint32_t flags)
 void journal_store_break(struct journal_store *store, int error)
 {
     if (!store->is_sound && store->may_resume)
-        (void)!records_drop(store); /* the change fails too while the disk is read-only */
+        (void)records_drop(store); /* the change fails too while the disk is read-only */
     if (!store->is_sound)
         return;
     log_error(store->xl, error,

@@ -112,7 +112,7 @@ int cover_guard(struct xlator *xl, const gfid_t *gfid, bool is_replica,
 void cover_unguard(struct xlator *xl, const char *name)
 {
     /* One that stays only unsettles the directory once. */
-    (void)!env_unlinkat(((const struct index *)xl->state)->covered.dir, name, 0);
+    (void)env_unlinkat(((const struct index *)xl->state)->covered.dir, name, 0);
 }
 
 static bool forget_oldest(struct covers *covers, uint64_t before_ns, gfid_t *ret_gfid)
@@ -135,7 +135,7 @@ static bool expire_oldest(struct xlator *xl, uint64_t before_ns)
     HOLD(&index->covers.files);
     if (!forget_oldest(&index->covers, before_ns, &gfid))
         return false;
-    (void)!kind_unlink(xl, &index->covered, &gfid); /* or at the next start */
+    (void)kind_unlink(xl, &index->covered, &gfid); /* or at the next start */
     return true;
 }
 
@@ -241,7 +241,7 @@ void covers_recover(struct xlator *xl)
         return;
     ret = ret ?: folder_open_locked(xl);
     if (ret == 0) {
-        (void)!env_fgetxattr(index->covered.dir, BOOT_XATTR, &origin, sizeof(origin));
+        (void)env_fgetxattr(index->covered.dir, BOOT_XATTR, &origin, sizeof(origin));
         ret = marks_clear(xl, &origin, memcmp(&origin.boot, &boot, sizeof(boot)) != 0)
                   ?: origin_store_locked(index, origin.is_replica);
     }

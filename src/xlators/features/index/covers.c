@@ -189,7 +189,7 @@ static void confirm(enum fop op, void *reply)
     struct dict **xdata = fop_reply_xdata(op, reply);
 
     if (*xdata || (*xdata = dict_new()))
-        (void)!dict_set_int(*xdata, COVER_KEY, 1); /* else the client syncs */
+        (void)dict_set_int(*xdata, COVER_KEY, 1); /* else the client syncs */
 }
 
 /* The commit puts this name on disk, and the mark for those that follow. */

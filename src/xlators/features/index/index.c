@@ -122,7 +122,7 @@ static void reply_link_count(struct xlator *xl, const struct dict *request, stru
     struct kind *kind = kind_of_key(xl->state, dict_get_str(request, "link-count"), &is_count);
 
     if (kind && is_count && (*xdata || (*xdata = dict_new())))
-        (void)!put_count(kind, NULL, "link-count", *xdata);
+        (void)put_count(kind, NULL, "link-count", *xdata);
 }
 
 static int index_lookup(struct xlator *xl, struct call *call, const struct lookup_args *in,

@@ -94,7 +94,7 @@ static void flags_set(void *arg)
     if (ret < 0)
         log_warn(xl, ret, "cannot flag the changes that the host's reboot has interrupted");
     else if (boot_get(index, &boot) == 0) /* without it, the next start does the same again */
-        (void)!env_fsetxattr(index->base_dir, BOOT_XATTR, &boot, sizeof(boot), 0);
+        (void)env_fsetxattr(index->base_dir, BOOT_XATTR, &boot, sizeof(boot), 0);
 }
 
 static bool has_vote(struct xlator *xl)

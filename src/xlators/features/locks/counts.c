@@ -73,7 +73,7 @@ static void reply_put(struct dict **xdata, const char *key, int64_t count)
     if (!*xdata)
         *xdata = dict_new();
     if (*xdata)
-        (void)!dict_set_int(*xdata, key, count);
+        (void)dict_set_int(*xdata, key, count);
 }
 
 static void reply_counts(struct xlator *xl, struct inode *inode, const struct dict *request,

@@ -435,7 +435,7 @@ static int32_t work_await(struct locks *locks, struct dict **ret_names)
         if (proxied->due_ns == UINT64_MAX)
             fcond_wait(&proxied->changed, &locks->mutex, "proxied locks");
         else /* the loop reads the clock */
-            (void)!fcond_wait_until(&proxied->changed, &locks->mutex, "grace", proxied->due_ns);
+            (void)fcond_wait_until(&proxied->changed, &locks->mutex, "grace", proxied->due_ns);
     }
 }
 

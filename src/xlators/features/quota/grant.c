@@ -246,8 +246,8 @@ static struct account *idle_await(struct enforcer *enforcer)
                 has_any |= account->is_reserved;
             }
         if (has_any)
-            (void)!fcond_wait_until(&enforcer->changed, &enforcer->mutex, "an idle quota grant",
-                                    env_now_ns() + IDLE_NS / 2);
+            (void)fcond_wait_until(&enforcer->changed, &enforcer->mutex, "an idle quota grant",
+                                   env_now_ns() + IDLE_NS / 2);
     }
     enforcer->is_returning = false;
     fcond_wake_all(&enforcer->changed);
@@ -262,7 +262,7 @@ static void return_fiber(void *arg)
     for (struct account *account; (account = idle_await(enforcer)) != NULL;) {
         graph_enter(enforcer->xl->graph);
         if (!enforcer->is_stopping)
-            (void)!account_usage(enforcer, account, NULL); /* else it expires */
+            (void)account_usage(enforcer, account, NULL); /* else it expires */
         graph_leave(enforcer->xl->graph);
         account_unref(account);
     }
@@ -371,7 +371,7 @@ static int account_renew(struct enforcer *enforcer, struct account *account,
         ret = (int)verdict_of(&report, need, flying, quota->has_shards, room);
     }
     if (ret != GRANTED)
-        (void)!account_return(enforcer, account, NULL); /* else it expires */
+        (void)account_return(enforcer, account, NULL); /* else it expires */
     HOLD(&enforcer->mutex);
     memcpy(account->room, room, sizeof(room));
     account->is_tight = ret != GRANTED;

@@ -581,7 +581,7 @@ void item_extend(struct ledger *ledger, struct item *item, uint64_t offset, uint
             return;
     }
     offset /= quota_in_file(ledger->xl->state, 1);
-    (void)!census_trim(ledger->census, item->inode, offset); /* else they are counted */
+    (void)census_trim(ledger->census, item->inode, offset); /* else they are counted */
 }
 
 /* Concurrent writes end in any order, and the largest figures are the latest. A fragment is charged

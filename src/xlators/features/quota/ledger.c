@@ -288,7 +288,7 @@ static void counters_exchange(struct ledger *ledger, struct counter ***counters,
         struct counter *kept = old[i];
         struct counter **twin = counter_search(fresh, fresh_count, &kept->limit.gfid);
         if (!twin) {
-            (void)!gfids_add(&ledger->withdrawn, &kept->limit.gfid); /* else its xattrs stay */
+            (void)gfids_add(&ledger->withdrawn, &kept->limit.gfid); /* else its xattrs stay */
             continue;
         }
         if (memcmp(&kept->limit, &(*twin)->limit, sizeof(kept->limit)) != 0) {

@@ -148,7 +148,7 @@ static bool quota_passes_through(const struct xlator *xl)
 
     if (xl->inited)
         return !quota->ledger && !quota->enforcer;
-    (void)!option_parse_bool(option_set_get(&xl->options, "server-quota") ?: "off", &is_server);
+    (void)option_parse_bool(option_set_get(&xl->options, "server-quota") ?: "off", &is_server);
     return !is_server && !option_set_get(&xl->options, "sets");
 }
 

@@ -34,9 +34,9 @@ static void limit_publish(struct ledger *ledger, const struct quota_limit *limit
     for (int kind = 0; kind < QUOTA_KINDS; kind++) {
         const uint64_t value[2] = { htobe64(limit->hard[kind]),
                                     htobe64((uint64_t)limit->soft[kind]) };
-        (void)!census_set_xattr(ledger->census, &limit->gfid,
-                                limit_xattr(kind, quota->version, name),
-                                limit->hard[kind] ? value : NULL, sizeof(value));
+        (void)census_set_xattr(ledger->census, &limit->gfid,
+                               limit_xattr(kind, quota->version, name),
+                               limit->hard[kind] ? value : NULL, sizeof(value));
     }
 }
 
@@ -50,7 +50,7 @@ static void limits_publish(struct ledger *ledger)
     }
     for (size_t i = 0; i < withdrawn.count; i++) {
         limit_publish(ledger, &(struct quota_limit){ .gfid = withdrawn.list[i] });
-        (void)!census_set_xattr(ledger->census, &withdrawn.list[i], USAGE_XATTR, NULL, 0);
+        (void)census_set_xattr(ledger->census, &withdrawn.list[i], USAGE_XATTR, NULL, 0);
     }
     gfids_fini(&withdrawn);
     for (struct counter at = { 0 }; counter_next(ledger, take_unpublished, &at);)
@@ -198,7 +198,7 @@ static bool work_await(struct ledger *ledger, uint64_t until_ns, bool has_failed
     while (!ledger->is_stopping && !ledger->census)
         fcond_wait(&ledger->changed, &ledger->mutex, "the edit that enables quota");
     while (!ledger->is_stopping && (has_failed || !ledger->has_work) && env_now_ns() < until_ns)
-        (void)!fcond_wait_until(&ledger->changed, &ledger->mutex, "quota work", until_ns);
+        (void)fcond_wait_until(&ledger->changed, &ledger->mutex, "quota work", until_ns);
     ledger->has_work = false;
     return !ledger->is_stopping;
 }

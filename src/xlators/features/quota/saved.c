@@ -92,7 +92,7 @@ static void estimates_save(struct ledger *ledger)
                                     htobe64((uint64_t)MAX(at.used.files, 0)),
                                     htobe64((uint64_t)MAX(at.used.dirs, 0)) };
         /* A failure only makes the next estimate worse. */
-        (void)!census_set_xattr(ledger->census, &at.limit.gfid, USAGE_XATTR, value, sizeof(value));
+        (void)census_set_xattr(ledger->census, &at.limit.gfid, USAGE_XATTR, value, sizeof(value));
     }
     log_save(ledger);
 }
@@ -107,7 +107,7 @@ static bool save_await(struct ledger *ledger)
         const uint64_t until_ns = began_ns + (ledger->must_save ? SAVE_PAUSE_NS : SAVE_NS);
         if (env_now_ns() >= until_ns)
             break;
-        (void)!fcond_wait_until(&ledger->changed, &ledger->mutex, "usage to save", until_ns);
+        (void)fcond_wait_until(&ledger->changed, &ledger->mutex, "usage to save", until_ns);
     }
     ledger->must_save = false;
     return !ledger->is_stopping;

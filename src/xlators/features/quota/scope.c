@@ -457,8 +457,8 @@ void subjects_flush(struct enforcer *enforcer)
         AUTO(fd) fd = inode && !enforcer->is_stopping ? fd_anonymous(inode) : NULL;
         struct flush_reply out = { 0 };
         if (fd) /* after a failure, shard stores the usage a second later */
-            (void)!fop_flush(first_child(enforcer->xl), &(struct call){ 0 },
-                             &(struct flush_args){ .fd = fd }, &out);
+            (void)fop_flush(first_child(enforcer->xl), &(struct call){ 0 },
+                            &(struct flush_args){ .fd = fd }, &out);
         flush_reply_fini(&out);
     }
 }

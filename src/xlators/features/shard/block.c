@@ -218,7 +218,7 @@ static void fragments_extend(struct shard_op *op, const gfid_t *gfid, uint64_t l
     if (!fd)
         return;
     inode->type = S_IFREG;
-    (void)!shard_call(op, FOP_FTRUNCATE, &in, NULL); /* else the writes extend it */
+    (void)shard_call(op, FOP_FTRUNCATE, &in, NULL); /* else the writes extend it */
 }
 
 static int block_create(struct shard_op *op, struct inode *dir, uint64_t index, const char *name,

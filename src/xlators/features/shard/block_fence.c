@@ -180,8 +180,8 @@ static bool renewal_await(struct renewal *renewal, bool is_valid)
 {
     HOLD(&renewal->mutex);
     if (is_valid && !renewal->is_over)
-        (void)!fcond_wait_until(&renewal->changed, &renewal->mutex, "next check of the locks",
-                                env_now_ns() + RECHECK_NS / 4);
+        (void)fcond_wait_until(&renewal->changed, &renewal->mutex, "next check of the locks",
+                               env_now_ns() + RECHECK_NS / 4);
     renewal->is_running = is_valid && !renewal->is_over;
     fcond_wake_all(&renewal->changed);
     return renewal->is_running;

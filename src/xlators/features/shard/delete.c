@@ -235,7 +235,7 @@ static int mark_if_last(struct shard_op *op, const gfid_t *gfid, bool *ret_is_la
     *ret_is_last = true;
     ret = shard_marker_put(op, gfid, &base.layout);
     if (ret >= 0) /* after a failure, a power cut could at worst leave the blocks behind */
-        (void)!shard_dir_sync(op, op->shard->dirs[SHARD_MARKERS]);
+        (void)shard_dir_sync(op, op->shard->dirs[SHARD_MARKERS]);
     return ret;
 }
 

@@ -99,7 +99,7 @@ static void prepare_for_subdirectory_mounts(struct shard_op *op)
     struct inode *dir;
 
     if (!op->shard->dirs[SHARD_BLOCKS] && !subdir_is_mounted(op->xl))
-        (void)!shard_dir_get(op, SHARD_BLOCKS, true, &dir);
+        (void)shard_dir_get(op, SHARD_BLOCKS, true, &dir);
 }
 
 /* Until /.shard exists, a subdirectory mount creates files that are not sharded. */

@@ -143,7 +143,7 @@ static int sync_finish(struct shard_op *op, struct block_sync *sync, int ret)
         shard_note_gone(op, sync->boots);
     if (ret >= 0 || shard_is_gone(ret))
         return 0;
-    (void)!shard_block_remember(op, sync->index, fd, true); /* the error is reported anyway */
+    (void)shard_block_remember(op, sync->index, fd, true); /* the error is reported anyway */
     return ret;
 }
 

@@ -35,7 +35,7 @@ static bool worker_wait(struct shard_worker *worker, bool has_work_left)
         worker->retry_ns = MIN(2 * worker->retry_ns, RETRY_MAX_NS);
     }
     while (!shard->is_stopping && env_now_ns() < worker->due_ns)
-        (void)!fcond_wait_until(&shard->changed, &shard->mutex, worker->name, worker->due_ns);
+        (void)fcond_wait_until(&shard->changed, &shard->mutex, worker->name, worker->due_ns);
     worker->is_running = worker->due_ns && !shard->is_stopping;
     worker->due_ns = 0;
     if (!worker->is_running)

@@ -50,7 +50,7 @@ void trash_unlock(struct trash_lock *lock)
 {
     lock->range.type = RANGE_UNLOCK;
     if (lock->domain)
-        (void)!lock_send(lock); /* or it has ended with the connection */
+        (void)lock_send(lock); /* or it has ended with the connection */
     lock->domain = NULL;
 }
 

@@ -44,7 +44,7 @@ int trash_notes_read(const struct trash_io *io, struct trash_notes *ret_notes)
         .freeable_kib = note_of(xattrs, TRASH_FREEABLE_XATTR),
         .rest_s = note_of(xattrs, TRASH_REST_XATTR),
     };
-    (void)!age_log_parse(dict_get_str(xattrs, TRASH_AGE_LOG_XATTR), &ret_notes->ages);
+    (void)age_log_parse(dict_get_str(xattrs, TRASH_AGE_LOG_XATTR), &ret_notes->ages);
     return ret;
 }
 
@@ -88,7 +88,7 @@ int trash_ages_write(const struct trash_io *io, const struct age_log *ages)
 
 void trash_note_event(const struct trash_io *io, const char *key)
 {
-    (void)!trash_note_write(io, &trash_top, key, env_wallclock().tv_sec);
+    (void)trash_note_write(io, &trash_top, key, env_wallclock().tv_sec);
 }
 
 void trash_note_change(const struct trash_io *io)
@@ -97,5 +97,5 @@ void trash_note_change(const struct trash_io *io)
 
     env_random(&change, sizeof(change));
     /* Remembered sizes never justify a deletion, so this may fail. */
-    (void)!trash_note_write(io, &trash_top, TRASH_CHANGE_XATTR, change);
+    (void)trash_note_write(io, &trash_top, TRASH_CHANGE_XATTR, change);
 }

@@ -209,7 +209,7 @@ static int file_replace(const struct removal *removal, const char *link)
 
     if (ret < 0 && trash_lookup(&removal->io, &removal->parent->gfid, removal->name, &stat) == 0 &&
         gfid_equal(&stat.gfid, &removal->stat.gfid))
-        (void)!trash_erase(&removal->io, &removal->place.mirror, link, false); /* or it expires */
+        (void)trash_erase(&removal->io, &removal->place.mirror, link, false); /* or it expires */
     return ret;
 }
 

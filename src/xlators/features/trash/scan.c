@@ -331,7 +331,7 @@ void trash_scan_prune(struct trash_scan *scan)
     for (size_t i = scan->count; i-- > 0 && trash_scan_step(scan) == 0;) {
         const struct trash_entry *entry = &scan->entries[i];
         if (entry->kind == TRASH_MIRROR) /* one that stays expires later */
-            (void)!trash_erase(scan->io, &entry->parent, entry->name, true);
+            (void)trash_erase(scan->io, &entry->parent, entry->name, true);
     }
 }
 

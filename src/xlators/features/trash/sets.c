@@ -89,7 +89,7 @@ uint64_t trash_set_settle(const struct trash_io *io, uint32_t set)
 
     if (root && xdata && dict_set_int(xdata, SETTLE_SPACE_KEY, 1) == 0 &&
         trash_set_call(io, set, FOP_STATFS, &in, &out) == 0)
-        (void)!dict_get_int(out.xdata, SETTLE_SPACE_KEY, &delay_ms); /* most bricks have none */
+        (void)dict_get_int(out.xdata, SETTLE_SPACE_KEY, &delay_ms); /* most bricks have none */
     statfs_reply_fini(&out);
     return MIN((uint64_t)delay_ms, (uint64_t)SETTLE_MS_MAX);
 }

@@ -138,7 +138,7 @@ int trash_sweep_begin(struct trash_sweep *sweep)
     if (ret < 0 || !io->is_background)
         return ret;
     if (llabs(sweep->now_s - sweep->notes.listed_s) >= LISTED_STORE_S) /* or the next one does */
-        (void)!trash_note_write(io, &trash_top, TRASH_LISTED_XATTR, sweep->now_s);
+        (void)trash_note_write(io, &trash_top, TRASH_LISTED_XATTR, sweep->now_s);
     return 0;
 }
 

@@ -208,8 +208,8 @@ static int checkpoint_prepare(struct fragment *fragment, const struct undo_reque
     const bool shares = may_share && sync_file_system(fragment);
     ret = shares ? 0 : fragment_call(fragment, FOP_FSYNC, &(struct fsync_args){ .fd = fd }, out);
     if (ret < 0) { /* the kernel has dropped the pages, and the next sync would succeed */
-        (void)!fragment_append(fragment, request, (struct undo_record){ .kind = RECORD_LIMIT },
-                               NULL, true);
+        (void)fragment_append(fragment, request, (struct undo_record){ .kind = RECORD_LIMIT }, NULL,
+                              true);
         fragment->is_loaded = false;
         return ret;
     }
@@ -304,7 +304,7 @@ int checkpoint_step(struct xlator *xl, struct inode *inode, const struct undo_re
                         ? checkpoint_prepare(fragment, request, may_share, result)
                         : checkpoint_commit(fragment, request, is_durable);
     if (ret == -ENOENT || ret == -ESTALE)
-        (void)!fragment_drop_log(fragment); /* the file is deleted; or at the next start */
+        (void)fragment_drop_log(fragment); /* the file is deleted; or at the next start */
     frwlock_unlock(&fragment->lock);
     return ret;
 }

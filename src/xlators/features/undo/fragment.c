@@ -121,7 +121,7 @@ static void drop_work(void *arg)
     if (job->ret == -ENOENT)
         job->ret = 0;
     if (!undo->is_frozen)
-        (void)!spare_take(undo); /* or before the next write */
+        (void)spare_take(undo); /* or before the next write */
 }
 
 static void end_set(struct fragment *fragment, uint64_t end)
@@ -264,7 +264,7 @@ static void pad_locked(const struct job *job, int fd)
     if (!job->is_durable || job->record.bytes > PADDED_CHANGE_BYTES_MAX ||
         fragment->begun < PADDED_CHANGES_MIN || fragment->end < fragment->padded)
         return;
-    (void)!env_pwritev(fd, &iov, 1, fragment->end, 0); /* without them, syncs are only slower */
+    (void)env_pwritev(fd, &iov, 1, fragment->end, 0); /* without them, syncs are only slower */
     fragment->padded = fragment->end + sizeof(zeros);
 }
 

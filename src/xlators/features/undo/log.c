@@ -43,7 +43,7 @@ int undo_log_append(int fd, uint64_t *end, struct undo_record record, const stru
     words[FIELDS] = htobe64(XXH3_64bits_withSeed(words, sizeof(record), *end));
     const ssize_t bytes = env_pwritev(fd, iov, iov[1].iov_len ? 2 : 1, *end, 0);
     if (bytes != (ssize_t)(sizeof(words) + iov[1].iov_len)) {
-        (void)!env_ftruncate(fd, *end); /* or the next record overwrites the remains */
+        (void)env_ftruncate(fd, *end); /* or the next record overwrites the remains */
         return bytes < 0 ? (int)bytes : -ENOSPC;
     }
     *end += (uint64_t)bytes;

@@ -41,8 +41,8 @@ void spare_release_locked(struct undo *undo)
 
     undo->has_spare = false;
     if (fd >= 0)
-        (void)!env_unlinkat(undo->dir, UNDO_SPARE_NAME,
-                            0); /* for its inode; the caller tries anyway */
+        (void)env_unlinkat(undo->dir, UNDO_SPARE_NAME,
+                           0); /* for its inode; the caller tries anyway */
 }
 
 static void release_work(void *arg)

@@ -51,8 +51,8 @@ void sums_open(const struct fragment *fragment)
     AUTO(dict) xdata = dict_new();
 
     if (xdata && dict_set_bytes(xdata, BITROT_BLOCKS_KEY, &which, sizeof(which)) == 0)
-        (void)!fragment_run(fragment, FOP_IPC, /* or the change does it */
-                            &(struct ipc_args){ .op = BITROT_OPEN, .xdata = xdata });
+        (void)fragment_run(fragment, FOP_IPC, /* or the change does it */
+                           &(struct ipc_args){ .op = BITROT_OPEN, .xdata = xdata });
 }
 
 int spoiled_restore(const struct fragment *fragment, const struct undo_log *log, uint64_t number)

@@ -107,8 +107,8 @@ static void drop_if_orphaned(struct xlator *xl, const char *name)
 
     AUTO(inode) inode = gfid_parse(name, &gfid) == 0 ? inode_get(xl->graph->inodes, &gfid) : NULL;
     if (inode)
-        (void)!checkpoint_step(xl, inode, &query, false,
-                               &report); /* a log that stays does no harm */
+        (void)checkpoint_step(xl, inode, &query, false,
+                              &report); /* a log that stays does no harm */
 }
 
 static void list_work(void *arg)

@@ -199,7 +199,7 @@ static void update_send(struct update *update)
     fd->is_dir = update->is_dir;
     memset(&out, 0, sizeof(out));
     /* A symlink's fails with ELOOP. After any other failure, the next day's use tries again. */
-    (void)!fop_call(first_child(update->relatime->xl), &update->call, op, &in, &out);
+    (void)fop_call(first_child(update->relatime->xl), &update->call, op, &in, &out);
     fop_reply_fini(op, &out);
 }
 

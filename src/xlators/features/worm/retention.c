@@ -46,7 +46,7 @@ int64_t retention_time_add(int64_t time_s, int64_t span_s)
 {
     int64_t sum;
 
-    return add_overflows(time_s, span_s, &sum) ? INT64_MAX : sum;
+    return ckd_add(&sum, time_s, span_s) ? INT64_MAX : sum;
 }
 
 static struct retention_terms terms_of_volume(const struct worm *worm)

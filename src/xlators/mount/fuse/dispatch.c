@@ -167,7 +167,7 @@ static int operation_run(struct request *req)
     if (is_checked && req->in.pid)
         request_fill_groups(req, false);
     if (is_checked && vouch_comes_first(req))
-        (void)!vouch_for(req); /* else the bricks decide alone */
+        (void)vouch_for(req); /* else the bricks decide alone */
     if (req->operation->flags & OP_CACHED)
         coherence_begin(req);
     int ret = req->operation->run(req);

@@ -274,7 +274,7 @@ void nfs_owner_fence_locked(struct nfs_owner *owner, const struct lock *lock)
                  "fail until the process unlocks it",
                  owner->address, gfid_format(&owner->inode->gfid, gfid), owner->export->name);
     const struct lock_row row = { .range = lock_range_of(lock), .type = RANGE_READ };
-    (void)!lock_rows_update(&owner->lost, &row); /* otherwise its next unlock ends the fence */
+    (void)lock_rows_update(&owner->lost, &row); /* otherwise its next unlock ends the fence */
     owner->is_fenced = true;
     owner->reclaim_until_ns = 0;
     int ret = nfs_claims_save_locked(owner);
@@ -449,7 +449,7 @@ void nfs_owner_abandon_locked(struct nfs_owner *owner)
     lock_rows_clear(&owner->held);
     lock_rows_clear(&owner->lost);
     owner->has_locks = owner->is_fenced = owner->is_claimed = false;
-    (void)!nfs_owner_share(owner, 0, 0); /* conflicts with nothing */
+    (void)nfs_owner_share(owner, 0, 0); /* conflicts with nothing */
 }
 
 /* An address can move by routing alone. Then another server writes or removes the claims. */
@@ -501,7 +501,7 @@ void nfs_locks_release_client(struct nfs_locks *locks, const char token[NSM_TOKE
         owner->reboots++;
         owner->knows_boot = false;
         nfs_waiters_cancel_locked(owner, NULL);
-        (void)!nfs_owner_set_locked(owner, (struct lock){ .type = RANGE_UNLOCK }); /* or at close */
-        (void)!nfs_owner_share(owner, 0, 0); /* conflicts with nothing */
+        (void)nfs_owner_set_locked(owner, (struct lock){ .type = RANGE_UNLOCK }); /* or at close */
+        (void)nfs_owner_share(owner, 0, 0); /* conflicts with nothing */
     }
 }

@@ -170,7 +170,7 @@ static int serve_unlock(struct nfs_request *req)
         ret = RETRY_LATER;
     if (ret == 0) {
         FLOCK(&owner->mutex);
-        (void)!nfs_owner_open_locked(owner, req); /* an earlier server's session may hold it */
+        (void)nfs_owner_open_locked(owner, req); /* an earlier server's session may hold it */
         ret = nfs_owner_release_locked(owner, lock);
     }
     return put_result(req, ret);
@@ -263,7 +263,7 @@ static void run_message(struct nfs_request *req, const struct nfs_procedure *pro
     int ret = procedure->handler(req);
     req->reply = reply;
     if (ret != -EBADMSG && writer_ok(&result))
-        (void)!nfs_callout(&call); /* the client repeats its request */
+        (void)nfs_callout(&call); /* the client repeats its request */
     writer_fini(&result);
 }
 

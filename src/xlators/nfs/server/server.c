@@ -168,7 +168,7 @@ static int server_reconfigure(struct xlator *xl, const struct option_set *set)
     (void)set;
     refusals_forget(&server->refusals, NULL);
     mounts_open(server);
-    (void)!nfs_transport_reconfigure(server->transport); /* logged; must not hold up the exports */
+    (void)nfs_transport_reconfigure(server->transport); /* logged; must not hold up the exports */
     nfs_rpcbind_update(server);
     return 0;
 }

@@ -266,7 +266,7 @@ static void udp_serve(void *arg)
     else if (result != RPC_SUCCESS)
         rpc_encode_reply(&w, header.xid, result);
     if (writer_ok(&w)) /* after a failure the client retransmits */
-        (void)!env_udp_send(listener->fd, w.data, w.used, req.peer, &datagram->local);
+        (void)env_udp_send(listener->fd, w.data, w.used, req.peer, &datagram->local);
     writer_fini(&w);
 }
 

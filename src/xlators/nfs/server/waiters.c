@@ -103,7 +103,7 @@ static void waiter_run(void *arg)
         LIST_REMOVE(waiter, link);
         waiter->lock.type = RANGE_UNLOCK;
         if (is_unwanted && waiter->is_granted && !waiter->may_be_in_use)
-            (void)!nfs_owner_set_locked(owner, waiter->lock); /* or when the file is closed */
+            (void)nfs_owner_set_locked(owner, waiter->lock); /* or when the file is closed */
     }
     xdr_free(CODEC(nlm_lock), &waiter->args);
     call_cancel_fini(&waiter->cancel);

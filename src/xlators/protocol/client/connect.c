@@ -240,7 +240,7 @@ static void note_boot(struct remote *remote, const struct dict *answer)
     if (text && gfid_parse(text, &boot) < 0)
         log_warn(remote->xl, 0, "%s sent a malformed boot ID", rpc_client_peer(remote->rpc));
     int64_t mount_id = 0;
-    (void)!dict_get_int(answer, STANDING_MOUNT_KEY, &mount_id);
+    (void)dict_get_int(answer, STANDING_MOUNT_KEY, &mount_id);
     const bool is_remounted = mount_id && remote->mount_id && mount_id != remote->mount_id;
     remote->mount_id = mount_id;
     remote->boot_digest = gfid_is_null(&boot) ? 0 : gfid_key(&boot) + (uint64_t)mount_id;

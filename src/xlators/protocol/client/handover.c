@@ -114,7 +114,7 @@ static void fd_transfer(struct handover *state, struct xlator *xl, struct fd *fd
     const struct call opener = fd_opener(fd);
 
     if (state->is_loading)
-        (void)!remote_fd_defer(remote, &opener, fd, fd->is_dir); /* makes the slot */
+        (void)remote_fd_defer(remote, &opener, fd, fd->is_dir); /* makes the slot */
     struct remote_fd *rfd = slot_get(&fd->slots, xl);
     struct unsynced *unsynced = slot_get(&fd->inode->slots, xl);
     if (!handover_has(state, rfd))

@@ -31,7 +31,7 @@ static int set_one_lock(struct compound *compound, const char *start_key, uint32
     union fop_reply reply;
     int64_t start, length = 0;
 
-    (void)!dict_get_int(compound->xdata, COMPOUND_LENGTH_KEY, &length); /* else to the end */
+    (void)dict_get_int(compound->xdata, COMPOUND_LENGTH_KEY, &length); /* else to the end */
     if (op == FOP_ENTRYLK)
         args.entrylk = (struct entrylk_args){
             .inode = compound->inode,
@@ -263,7 +263,7 @@ static void set_length(struct compound *compound, struct mknod_reply *out)
     struct truncate_reply extended = { 0 };
     if (compound->step(compound->session, &compound->call, FOP_TRUNCATE, &in, &extended) >= 0) {
         out->stat.size = extended.poststat.size;
-        (void)!dict_set_int(out->xdata, NEW_LENGTH_KEY, length); /* else the marks stay */
+        (void)dict_set_int(out->xdata, NEW_LENGTH_KEY, length); /* else the marks stay */
     }
     truncate_reply_fini(&extended);
 }

@@ -16,7 +16,7 @@ static void acknowledge(struct dict **xdata, const char *key)
     if (!*xdata)
         *xdata = dict_new();
     if (*xdata)
-        (void)!dict_set_int(*xdata, key, 1);
+        (void)dict_set_int(*xdata, key, 1);
 }
 
 /* A set-ID bit would need the recall of an earlier stage. */

@@ -58,7 +58,7 @@ static int refuse(struct handshake *shake, int ret, const char *format, ...)
     const char *peer = rpc_conn_peer(shake->req->conn);
     if (flood_admits(peer))
         log_error(shake->xl, ret, "%s may not use this brick: %s", peer, text);
-    (void)!dict_set_str(shake->out, "ERROR", text); /* without memory the errno alone must do */
+    (void)dict_set_str(shake->out, "ERROR", text); /* without memory the errno alone must do */
     return ret;
 }
 
@@ -106,7 +106,7 @@ static int refuse_unknown(struct handshake *shake, enum refusal_reason reason)
     refusal_explain(&refusal, text + used, sizeof(text) - used);
     if (refusals_note(&server->refusals, &refusal))
         log_error(shake->xl, 0, "%s", text);
-    (void)!dict_set_str(shake->out, "ERROR", text); /* without memory the errno alone must do */
+    (void)dict_set_str(shake->out, "ERROR", text); /* without memory the errno alone must do */
     return -EACCES;
 }
 
@@ -516,7 +516,7 @@ static void issue_ticket(struct handshake *shake, struct session *session)
         return;
     gfid_generate(&session->ticket);
     if (bulk_inbox_open(store, &session->ticket, shake->req->conn) == 0)
-        (void)!dict_set_str(shake->out, BULK_TICKET_KEY, gfid_format(&session->ticket, text));
+        (void)dict_set_str(shake->out, BULK_TICKET_KEY, gfid_format(&session->ticket, text));
 }
 
 /* From here on the session is the connection's. */

@@ -24,7 +24,7 @@ void internal_work_repair(const struct access_args *in)
     char text[UUID_TEXT_SIZE];
 
     if (dict_get(in->xdata, REPAIR_DIRECTORY_KEY)) /* the caller reads the result itself */
-        (void)!subdir_fetch(gfid_format(&in->inode->gfid, text));
+        (void)subdir_fetch(gfid_format(&in->inode->gfid, text));
 }
 
 static bool is_shard_dir(const struct inode *inode)

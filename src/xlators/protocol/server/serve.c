@@ -184,7 +184,7 @@ static int check_entry(const struct serving *serving)
 static int check_range(uint64_t offset, uint64_t size)
 {
     uint64_t end;
-    return add_overflows(offset, size, &end) || end > INT64_MAX ? -EINVAL : 0;
+    return ckd_add(&end, offset, size) || end > INT64_MAX ? -EINVAL : 0;
 }
 
 static int check_data(const struct serving *serving)

@@ -177,7 +177,7 @@ bool sessions_are_stuck(struct xlator *xl, const struct xlator *export_)
     all->drains++;
     while ((since_ns = abandoned_since_locked(all, export_)) != UINT64_MAX &&
            env_now_ns() < since_ns + STUCK_NS)
-        (void)!fcond_wait_until(&all->changed, &all->mutex, "abandoned requests",
+        (void)fcond_wait_until(&all->changed, &all->mutex, "abandoned requests",
                                 since_ns + STUCK_NS);
     all->drains--;
     return since_ns != UINT64_MAX;

@@ -311,9 +311,9 @@ static void space_settle(struct posix *posix, struct dict **xdata)
     const enum env_fs_kind kind = env_fs_kind(posix->root_fd);
 
     if (kind == ENV_FS_BTRFS)
-        (void)!env_commit_metadata(posix->handle_fd);
+        (void)env_commit_metadata(posix->handle_fd);
     if (kind == ENV_FS_ZFS && (*xdata = *xdata ?: dict_new()))
-        (void)!dict_set_int(*xdata, SETTLE_SPACE_KEY, ZFS_DELAY_MS);
+        (void)dict_set_int(*xdata, SETTLE_SPACE_KEY, ZFS_DELAY_MS);
     if (posix->is_full)
         reserve_check(posix);
 }

@@ -47,7 +47,7 @@ static const struct outcome *outcome_of(const struct script *script, const struc
     if (pid == 0 && system == &real_system)
         script_run(outcome);
     else if (pid == 0 && env_init("sim", 1) == 0)
-        (void)!lanes_run(script_run, outcome);
+        (void)lanes_run(script_run, outcome);
     if (pid == 0)
         _exit(0);
     waitpid(pid, NULL, 0);

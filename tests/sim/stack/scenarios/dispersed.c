@@ -94,7 +94,7 @@ static void a_write_that_all_bricks_lose_fails_the_next_fsync(void)
     sleep_ms(100);
     for (unsigned brick = 0; brick < 3; brick++)
         server_boot(admin_server(brick));
-    (void)!file_write(file, 2);
+    (void)file_write(file, 2);
     write_and_sync(file);
     run_verify();
 }
@@ -153,7 +153,7 @@ static void a_rename_that_a_dropped_brick_loses_fails_the_next_fsync(void)
     boot_brick(1);
     must(directory_list(&second, ROOT), "list");
     boot_brick(2);
-    (void)!directory_sync(&first, ROOT);
+    (void)directory_sync(&first, ROOT);
     run_verify();
 }
 
@@ -196,12 +196,12 @@ static void a_write_into_a_bad_block_outlasts_a_crash(void)
     struct file *file = open_file(&first, object);
     fgroup_init(&crashing, 0);
     must(fgroup_start(&crashing, "crash", crash_soon, &crashed), "start a fiber");
-    (void)!file_write(file, 1);
-    (void)!file_sync(file);
+    (void)file_write(file, 1);
+    (void)file_sync(file);
     fgroup_wait(&crashing, NULL, NULL);
     fgroup_fini(&crashing);
-    (void)!file_write(file, 2);
-    (void)!file_sync(file);
+    (void)file_write(file, 2);
+    (void)file_sync(file);
     boot_brick(crashed);
     run_settle();
     bitrot_await_repair();
@@ -284,7 +284,7 @@ static void a_directory_is_lost_only_to_the_rename_that_replaces_it(void)
     crash_brick(3 - loser);
     boot_brick(loser);
     boot_brick(3 - loser);
-    (void)!name_create(&second, ROOT, NAME_B, NULL);
+    (void)name_create(&second, ROOT, NAME_B, NULL);
     boot_brick(0);
     run_verify();
 }

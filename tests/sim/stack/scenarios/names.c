@@ -502,8 +502,8 @@ static void an_rmdir_claims_the_directory_that_it_removes(void)
     exchanged_in = make_directory(ROOT);
     const unsigned moved = make_directory(exchanged_in);
     before_serving = delay_first_lock;
-    (void)!name_remove(&first, exchanged_in, NAME_P);
-    (void)!name_create(&first, moved, NAME_A, NULL);
+    (void)name_remove(&first, exchanged_in, NAME_P);
+    (void)name_create(&first, moved, NAME_A, NULL);
     sleep_ms(3000);
     run_await_cold();
     replicas_compare();

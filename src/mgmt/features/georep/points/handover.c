@@ -116,7 +116,7 @@ static int session_prepare(struct handover *handover, struct site *from, struct 
         return ret;
     AUTO_FREE char *reason = TAKE(handover->change->message);
     if (!exists)
-        (void)!session_command(from, to, "delete"); /* it has never run */
+        (void)session_command(from, to, "delete"); /* it has never run */
     return refuse(handover->change, "Volume %s cannot replicate to %s. %s%s", from->volume,
                   to->volume, reason ?: "",
                   exists ? "" : "\nIf this server has another name there, add `from HOST`");

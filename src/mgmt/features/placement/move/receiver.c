@@ -149,7 +149,7 @@ static int copy_publish(struct reception *reception)
     AUTO_FD parent = disk < 0 ? disk : tree_open(disk, folder, O_DIRECTORY | O_CREAT);
     AUTO_FD root = parent < 0 ? parent : tree_open(work, TREE_NAME, O_DIRECTORY);
     int ret = root < 0 ? root : identity_renew(root, *reception->move.entry);
-    (void)!env_unlinkat(work, SEAL_NAME, 0); /* the next call notices a failure */
+    (void)env_unlinkat(work, SEAL_NAME, 0); /* the next call notices a failure */
     ret = ret ?: env_symlinkat(reception->move.outage, work, SEAL_NAME) ?: env_syncfs(work);
     ret = ret ?: env_renameat2(work, TREE_NAME, parent, name + 1, 0);
     return ret ?: publication_check(reception);

@@ -311,7 +311,7 @@ static int file_prepare(const struct tree_copy *copy, int fd, const struct stat 
                                            &other);
 
     if (similar >= 0 && other.st_size == field_number(task, "size"))
-        (void)!env_clone_file(similar, fd); /* each piece is compared anyway */
+        (void)env_clone_file(similar, fd); /* each piece is compared anyway */
     const int ret = env_fstat(fd, &other);
     if (ret == 0 && other.st_size == 0) /* the tasks for the rest of its map inherit this */
         field_put(task, "blank", json_true());

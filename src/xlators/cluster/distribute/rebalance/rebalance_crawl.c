@@ -31,7 +31,7 @@ static int visit_subdir(struct crawl *crawl, const struct dirent_entry *entry)
         return 0;
     /* Creates it where it is missing. If it has been renamed, its own visit does that. */
     if (crawl->rebalance->pass == PASS_LINK)
-        (void)!dht_dir_lookup(crawl->rebalance->dht, &admin, &args, &entry->stat->gfid, &found);
+        (void)dht_dir_lookup(crawl->rebalance->dht, &admin, &args, &entry->stat->gfid, &found);
     return pending_dirs_push(&crawl->rebalance->pending, &entry->stat->gfid, false);
 }
 

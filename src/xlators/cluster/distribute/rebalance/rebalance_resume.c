@@ -62,7 +62,7 @@ static void write_hop(void *arg)
 void rebalance_cursor_drop(struct rebalance *rebalance)
 {
     rebalance->may_resume = false;
-    (void)!env_unlinkat(AT_FDCWD, rebalance->cursor_file, 0); /* else a restart repeats work */
+    (void)env_unlinkat(AT_FDCWD, rebalance->cursor_file, 0); /* else a restart repeats work */
 }
 
 /* --- saving ----------------------------------------------------------------------------------- */

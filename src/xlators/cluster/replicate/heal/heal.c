@@ -170,8 +170,8 @@ static void nameless_note_healed(struct heal *heal, const struct heal_verdict *d
 
     if (stat->nlink == 0 &&
         words_put(&xattrs, HEALED_CTIME_XATTR, &ctime_ns, sizeof(ctime_ns)) == 0)
-        (void)!heal_send(heal, data->sinks, FOP_FSETXATTR, fsetxattr, .fd = heal->fd,
-                         .dict = xattrs);
+        (void)heal_send(heal, data->sinks, FOP_FSETXATTR, fsetxattr, .fd = heal->fd,
+                        .dict = xattrs);
 }
 
 /* An interrupted burst can leave equal copies with different times. The latest change wins. */

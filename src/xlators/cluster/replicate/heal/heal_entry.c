@@ -83,8 +83,8 @@ static void task_forget(void *arg)
     if (task->ret < 0 || heal_fork(merge->dir, &gfid_root, &job) < 0)
         return;
     for_each_brick(i, merge->recorded) /* a record that stays costs one more lookup */
-        (void)!heal_send(job, BRICK_BIT(i), FOP_UNLINK, unlink, .parent = merge->records[i]->inode,
-                         .name = task->name);
+        (void)heal_send(job, BRICK_BIT(i), FOP_UNLINK, unlink, .parent = merge->records[i]->inode,
+                        .name = task->name);
 }
 
 static void tasks_run(struct name_task *tasks, unsigned count, fiber_fn *run)

@@ -95,7 +95,7 @@ static void suspect_prepare(struct fill *fill, unsigned brick)
     int ret = suspect_check(fill, brick);
     if (ret == -EBUSY) {
         graph_enter(healer->xl->graph);
-        (void)!standings_note_needed(&fill->standings, brick); /* or at the next step */
+        (void)standings_note_needed(&fill->standings, brick); /* or at the next step */
         graph_leave(healer->xl->graph);
         fill_survey(fill);
         if (!(fill->standings.suspect & BRICK_BIT(brick)))

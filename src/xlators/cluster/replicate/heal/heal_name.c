@@ -280,7 +280,7 @@ int heal_name(const struct locked_dir *parent, const char *name, unsigned source
         return ret;
 
     /* Of the other bricks, only those that have the same inode take part: they accuse the sinks. */
-    (void)!heal_inspect(dir, name);
+    (void)heal_inspect(dir, name);
     dir->up = BRICK_BIT(source) | sinks | heal_holders(dir, &heal_stat(dir, source)->gfid);
     replica_job(dir)->fills = sinks; /* the directory's own marks are not known here */
     replica_job(dir)->is_dirty = parent->is_dirty;

@@ -43,8 +43,8 @@ int heal_note_name(struct heal *object, unsigned brick, const struct inode *pare
 void heal_forget_name(struct heal *object, unsigned brick)
 {
     if (dict_get(heal_xattrs(object, brick), FORMER_NAME_XATTR)) /* alone, it restores nothing */
-        (void)!heal_send(object, BRICK_BIT(brick), FOP_REMOVEXATTR, removexattr,
-                         .inode = object->inode, .name = FORMER_NAME_XATTR);
+        (void)heal_send(object, BRICK_BIT(brick), FOP_REMOVEXATTR, removexattr,
+                        .inode = object->inode, .name = FORMER_NAME_XATTR);
 }
 
 static bool former_name_read(const struct heal *object, unsigned brick, struct former_name *former)

@@ -150,7 +150,7 @@ static void rollbacks_record(struct standings *standings)
         next.stamp = next.state == STANDING_FILLED ? next.stamp : 0;
         next.state = STANDING_SUSPECT;
         standings->of[i].stamp = next.stamp; /* 0 says that it is incomplete */
-        (void)!store(standings, i, next);    /* clients see the rollback without it */
+        (void)store(standings, i, next);     /* clients see the rollback without it */
     }
 }
 
@@ -204,7 +204,7 @@ void standings_tend(struct replicate *rep, struct standings *ret_standings)
     standings_read(rep, standings);
     rollbacks_record(standings);
     if (are_all_alike(standings) && !is_all_lost(standings))
-        (void)!accept_all(standings); /* a brick that fails is filled later */
+        (void)accept_all(standings); /* a brick that fails is filled later */
     if (((standings->filling | standings->suspect) ^ rep->cluster.unfilled) &
         standings->view.members)
         standings_refresh(&rep->cluster);
@@ -214,9 +214,9 @@ void standings_tend(struct replicate *rep, struct standings *ret_standings)
     const brick_set active = standings->stored & ~standings->suspect;
     for_each_brick(i, active) /* whatever fails here is tried again soon */
         if ((standings->stamp_due & BRICK_BIT(i)) || standings->of[i].stamp == 0)
-            (void)!standings_advance(standings, i, standings->of[i].state);
+            (void)standings_advance(standings, i, standings->of[i].state);
     for_each_brick(i, active)
-        (void)!peers_record(standings, i, 0);
+        (void)peers_record(standings, i, 0);
 }
 
 static int accept_loss(struct standings *standings)

@@ -95,7 +95,7 @@ int records_load(struct name_records *records, int root)
     if (ret < 0 || !data)
         return ret;
     struct reader r = reader_of(data, bytes);
-    (void)!records_decode(records, &r); /* a record that is missing costs a full comparison */
+    (void)records_decode(records, &r); /* a record that is missing costs a full comparison */
     return 0;
 }
 

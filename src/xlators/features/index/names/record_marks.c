@@ -65,7 +65,7 @@ static bool replica_follow(struct name_records *records, const struct marks_chan
     struct replica_marks marks = { 0 };
     int64_t meaning = NAMES_MARK_NONE;
 
-    (void)!dict_get_int(change->xdata, NAMES_MARK_KEY, &meaning); /* most requests have none */
+    (void)dict_get_int(change->xdata, NAMES_MARK_KEY, &meaning); /* most requests have none */
     if (!replica_marks_read(change, &marks) || !marks.after)
         return false;
     if (!marks.before) {
@@ -182,5 +182,5 @@ void records_answer(struct name_records *records, const struct marks_change *cha
         return;
     page_write(records, change->gfid, &query, &w);
     if (writer_ok(&w) && (*reply_xdata || (*reply_xdata = dict_new()))) /* else a full heal */
-        (void)!dict_set_bytes(*reply_xdata, NAMES_QUERY_KEY, w.data, (uint32_t)w.used);
+        (void)dict_set_bytes(*reply_xdata, NAMES_QUERY_KEY, w.data, (uint32_t)w.used);
 }

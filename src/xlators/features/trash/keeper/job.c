@@ -198,7 +198,7 @@ int trash_job_poll(struct trash_keeper *keeper, const json_t *request, json_t *a
 
     while ((job = map_get(&keeper->jobs, &id, sizeof(id))) && !job->ended_ns &&
            env_now_ns() < until_ns)
-        (void)!fcond_wait_until(&keeper->changed, &keeper->mutex, "a job", until_ns);
+        (void)fcond_wait_until(&keeper->changed, &keeper->mutex, "a job", until_ns);
     if (!job)
         return -ECANCELED;
     if (json_object_set_new(answer, "successors", json_deep_copy(job->successors)) < 0)

@@ -115,7 +115,7 @@ static int space_maintain(struct trash_keeper *keeper)
         return ret;
     if (notes.snapshot_s != snapshot_s) {
         /* A disk too full for this needs the rest most of all. */
-        (void)!trash_note_write(&keeper->io, &trash_top, TRASH_SNAPSHOT_XATTR, snapshot_s);
+        (void)trash_note_write(&keeper->io, &trash_top, TRASH_SNAPSHOT_XATTR, snapshot_s);
         trash_reclaimer_resume(&keeper->reclaimer);
     }
     json_auto_t *demand = atomic_exchange(&keeper->demand, NULL);
@@ -138,9 +138,9 @@ static void size_publish(struct trash_keeper *keeper)
     if (!keeper->rest_s || trash_notes_read(io, &notes) < 0)
         return;
     if (notes.freeable_kib != freeable_kib)
-        (void)!trash_note_write(io, &trash_top, TRASH_FREEABLE_XATTR, freeable_kib);
+        (void)trash_note_write(io, &trash_top, TRASH_FREEABLE_XATTR, freeable_kib);
     if (freeable_kib && notes.rest_s != keeper->rest_s)
-        (void)!trash_note_write(io, &trash_top, TRASH_REST_XATTR, keeper->rest_s);
+        (void)trash_note_write(io, &trash_top, TRASH_REST_XATTR, keeper->rest_s);
 }
 
 /* Space is checked in each round, and the entries' age and size when *due_ns has come. */

@@ -52,7 +52,7 @@ static ssize_t device_read_after(struct device *device, ssize_t previous_bytes)
 
     if (previous_bytes <= 0 || !offload_is_due((uint64_t)previous_bytes))
         return device_read(device, true);
-    (void)!env_poll(device->fd, POLLIN, 0); /* a failure shows in the read */
+    (void)env_poll(device->fd, POLLIN, 0); /* a failure shows in the read */
     if (!offload_is_due((uint64_t)previous_bytes))
         return device_read(device, true);
     offload_stream(OFFLOAD_FUSE_REQUEST, device, read_job, &job);

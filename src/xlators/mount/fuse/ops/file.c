@@ -524,7 +524,7 @@ int fallocate_run(struct request *req)
     struct iatt stat;
     uint64_t end;
 
-    if (add_overflows(in->offset, in->length, &end) || end > INT64_MAX)
+    if (ckd_add(&end, in->offset, in->length) || end > INT64_MAX)
         return -EFBIG;
     handle->changes++;
     int ret = fallocate_mode(req, handle->fd, &stat);

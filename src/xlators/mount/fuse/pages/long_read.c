@@ -165,7 +165,7 @@ static void pieces_start(struct long_read *read, struct fgroup *group, const str
         piece->args.offset += first->size + done;
         piece->args.size = (uint32_t)MIN(bytes - done, (uint64_t)FUSE_REQUEST_BYTES_MAX);
         done += piece->args.size;
-        (void)!fgroup_start(group, "long read", piece_run, piece);
+        (void)fgroup_start(group, "long read", piece_run, piece);
     }
 }
 

@@ -127,8 +127,8 @@ static bool drop_ends_soon(struct drop *drop)
 {
     HOLD(&drop->notice.fuse->mutex);
     if (!drop->is_done)
-        (void)!fcond_wait_until(&drop->done, &drop->notice.fuse->mutex, "pages",
-                                env_now_ns() + POLL_NS);
+        (void)fcond_wait_until(&drop->done, &drop->notice.fuse->mutex, "pages",
+                               env_now_ns() + POLL_NS);
     return drop->is_done;
 }
 

@@ -92,14 +92,14 @@ static bool ledger_complete(struct fuse *fuse)
 void recovery_guard_mount(struct fuse *fuse)
 {
     if (fuse->crash.command)
-        (void)!owner_open(-1, env_pid()); /* without it there is no recovery */
+        (void)owner_open(-1, env_pid()); /* without it there is no recovery */
     guard_launch(fuse);
 }
 
 void recovery_arm_mount(struct fuse *fuse)
 {
     if (fuse->crash.command && ledger_complete(fuse))
-        (void)!owner_claim(env_pid(), true); /* there is no other process yet */
+        (void)owner_claim(env_pid(), true); /* there is no other process yet */
 }
 
 int fuse_handover_guard(struct fuse *fuse)

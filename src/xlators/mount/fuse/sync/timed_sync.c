@@ -56,7 +56,7 @@ uint64_t timed_sync_run(struct fuse *fuse)
     if (state == BELL_OFF)
         return 0;
     if (is_timed) /* a failure is left for the next sync */
-        (void)!syncfs_unheard(fuse, env_now_ns() + SYNC_LIMIT_NS);
+        (void)syncfs_unheard(fuse, env_now_ns() + SYNC_LIMIT_NS);
     report(fuse, is_timed);
     return INTERVAL_NS;
 }

@@ -51,7 +51,7 @@ void cache_open_deferred(struct cache *cache, bool with_dirs)
         return;
     const bool has_dirs = with_dirs && atomic_exchange(&cache->has_deferred[1], false);
     if (atomic_exchange(&cache->has_deferred[0], false) || has_dirs) /* else after a reconnect */
-        (void)!remote_fds_open_deferred(cache->remote, generation, with_dirs);
+        (void)remote_fds_open_deferred(cache->remote, generation, with_dirs);
 }
 
 static bool timer_wait(struct cache *cache)

@@ -88,7 +88,7 @@ void cache_return(struct cache *cache)
     if (!call)
         return;
     call->until_ns = env_now_ns() + CACHE_MARGIN_NS;
-    (void)!rpc_call_run(call); /* otherwise they expire */
+    (void)rpc_call_run(call); /* otherwise they expire */
 }
 
 int cache_fiber_start_locked(struct cache *cache, const char *name, fiber_fn *fn, void *arg)

@@ -189,7 +189,7 @@ static int fetch(struct cache_request *req, const struct query *query, void *rep
         return -ENOMEM;
     /* A dispersed set's marks change with each name, and that would recall an access lease. */
     if (!holds_fragments(req->cache))
-        (void)!dict_set_uint(request, CACHE_GRANT_KEY, CACHE_TAKES_ACCESS); /* else it gets none */
+        (void)dict_set_uint(request, CACHE_GRANT_KEY, CACHE_TAKES_ACCESS); /* else it gets none */
     memcpy(&in, query->args, fop_info[query->op].args_size);
     *fop_args_xdata(query->op, &in) = request;
     int ret = cache_forward(req, query->op, &in, reply);

@@ -238,7 +238,7 @@ static int judge_gone(struct judge *judge, enum fop op, const void *args, void *
     if (ret <= 0)
         return ret;
     if (op == FOP_RENAME) {
-        (void)!look_up(judge, rename->newparent, rename->newname, &found); /* else all zero */
+        (void)look_up(judge, rename->newparent, rename->newname, &found); /* else all zero */
         renamed->stat = found.stat;
         lookup_reply_fini(&found);
         remote_note_names(judge->remote, op, args, reply);

@@ -71,8 +71,8 @@ void remote_lineage_settle(struct remote *remote)
 
     if (generation && lineage->generation && !lineage->is_inheriting &&
         !remote->lineage.is_unsupported)
-        (void)!remote_set_lock_version(remote, LINEAGE_SETTLED, env_now_ns() + SETTLE_LIMIT_NS,
-                                       generation); /* the next connection repeats it */
+        (void)remote_set_lock_version(remote, LINEAGE_SETTLED, env_now_ns() + SETTLE_LIMIT_NS,
+                                      generation); /* the next connection repeats it */
 }
 
 int remote_lineage_ask(struct xlator *xl, const char *what, const struct json_t *request,

@@ -141,7 +141,7 @@ void remote_pause_configure(struct remote *remote, const struct option_set *set)
 {
     bool is_on = false;
 
-    (void)!option_parse_bool(option_set_get(set, MOVING_OPTION) ?: "off", &is_on); /* validated */
+    (void)option_parse_bool(option_set_get(set, MOVING_OPTION) ?: "off", &is_on); /* validated */
     HOLD(&remote->mutex);
     if (is_on == remote->pause.is_configured)
         return;

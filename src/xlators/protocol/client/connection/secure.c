@@ -96,7 +96,7 @@ void remote_key_watch_locked(struct remote *remote)
     if (remote->pause.is_running)
         remote->key_look_ns = env_now_ns() + LOOK_S * NS_PER_S;
     if (env_now_ns() < remote->key_look_ns) { /* woken or late, the caller looks again */
-        (void)!fcond_wait_until(&remote->changed, mutex, "a key", remote->key_look_ns);
+        (void)fcond_wait_until(&remote->changed, mutex, "a key", remote->key_look_ns);
         return;
     }
     int ret = remote_target_copy(&target, &remote->target);

@@ -39,7 +39,7 @@ static void send_piece_locked(struct remote *remote, const struct lock_row *piec
         return;
     call->generation = generation;
     fop_encode_args(FOP_LK, &in, numbers, rpc_call_writer(call));
-    (void)!rpc_call_send(call); /* not sent: its connection has ended */
+    (void)rpc_call_send(call); /* not sent: its connection has ended */
 }
 
 static void restore_locked(struct remote *remote, const struct lock_row *late,
@@ -195,7 +195,7 @@ static void reclaim_fail(const struct reclaim *reclaim, int why)
     HOLD(&remote->mutex);
     if (!reclaim->rfd->fd)
         return;
-    (void)!lock_grants_update(reclaim->inode, &remote->brick, &unlock); /* it is refused anyway */
+    (void)lock_grants_update(reclaim->inode, &remote->brick, &unlock); /* it is refused anyway */
     remote_fd_fail_locked(remote, reclaim->rfd, unlock.is_flock, why);
 }
 

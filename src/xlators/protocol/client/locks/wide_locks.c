@@ -111,8 +111,8 @@ static bool await_end(struct wide_lock *wide, struct dict **xdata)
         if (wide->is_requested)
             fcond_wait(&wide->changed, &remote->mutex, "a wide lock");
         else
-            (void)!fcond_wait_until(&wide->changed, &remote->mutex, "a wide lock",
-                                    wide->used_ns + IDLE_NS);
+            (void)fcond_wait_until(&wide->changed, &remote->mutex, "a wide lock",
+                                   wide->used_ns + IDLE_NS);
     }
     wide->is_ending = true;
     if (!wide->has_surplus || remote->is_stopping)

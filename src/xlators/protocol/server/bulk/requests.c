@@ -59,6 +59,6 @@ int server_bulk_read(struct session *session, struct rpc_conn *conn, struct call
     if (ret <= 0 || gfid_is_null(&session->ticket))
         return ret;
     if (rpc_conn_take_full(conn)) /* a later reply says it again */
-        (void)!words_put(&out->xdata, LINK_FULL_KEY, &yes, sizeof(yes));
+        (void)words_put(&out->xdata, LINK_FULL_KEY, &yes, sizeof(yes));
     return number ? hold(session, (uint64_t)number, out) : ret;
 }

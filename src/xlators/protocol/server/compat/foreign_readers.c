@@ -15,6 +15,6 @@ int foreign_readers_stage(struct session *session, struct call *call, enum fop o
         return ret;
     struct dict **xdata = fop_reply_xdata(op, reply);
     if (*xdata || (*xdata = dict_new())) /* without memory, a later reply tells the client */
-        (void)!dict_set_int(*xdata, FOREIGN_READERS_KEY, 1);
+        (void)dict_set_int(*xdata, FOREIGN_READERS_KEY, 1);
     return ret;
 }

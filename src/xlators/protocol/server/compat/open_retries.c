@@ -94,7 +94,7 @@ static struct open_retry *holder_locked(const struct session *session, const str
 static void wait_locked(struct open_retries *retries, const struct call *call, uint64_t until_ns)
 {
     call_step_aside(call);
-    (void)!fcond_wait_until(&retries->changed, &retries->mutex, "a repeated open", until_ns);
+    (void)fcond_wait_until(&retries->changed, &retries->mutex, "a repeated open", until_ns);
 }
 
 static void begin_removal(const struct session *session, const struct call *call, int32_t name)

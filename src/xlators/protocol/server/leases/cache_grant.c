@@ -53,7 +53,7 @@ static void put_grants(enum fop op, void *reply, const uint8_t *grants, uint32_t
     struct dict *xdata = reply_xdata(op, reply);
 
     if (xdata)
-        (void)!dict_set_bytes(xdata, CACHE_GRANT_KEY, grants, count);
+        (void)dict_set_bytes(xdata, CACHE_GRANT_KEY, grants, count);
 }
 
 /* --- grants ----------------------------------------------------------------------------------- */
@@ -320,7 +320,7 @@ static void grant_changed_locked(struct session *session, const struct name_clai
     put_grants(op, reply, grants, add_stamp_locked(session, stat, began, grants, 3));
     /* The client drops its whole cache if a removal comes without this key. */
     if (footprint->removes && !claim->is_blind && reply_xdata(op, reply))
-        (void)!dict_set_gfid(reply_xdata(op, reply), CACHE_VICTIM_KEY, &claim->victim);
+        (void)dict_set_gfid(reply_xdata(op, reply), CACHE_VICTIM_KEY, &claim->victim);
 }
 
 static void add_change(struct cache_recall *changes, enum cache_change_kind kind,

@@ -272,7 +272,7 @@ void same_host_stop(struct xlator *xl)
         return;
     end_channels(server->same_host);
     /* storage/posix logs the leases that remain. */
-    (void)!lease_table_recall(&writers, env_now_ns() + STOP_RECALL_NS);
+    (void)lease_table_recall(&writers, env_now_ns() + STOP_RECALL_NS);
     env_close(server->same_host->listener);
     pthread_mutex_destroy(&server->same_host->mutex);
     free(TAKE(server->same_host));

@@ -111,8 +111,8 @@ void tracker_unpin(struct trackers *trackers, struct tracker *tracker, bool remo
 static void wait_locked(struct trackers *trackers)
 {
     /* The caller checks its condition again, whether woken or not. */
-    (void)!fcond_wait_until(&trackers->changed, &trackers->mutex, "migration",
-                            env_now_ns() + POLL_NS);
+    (void)fcond_wait_until(&trackers->changed, &trackers->mutex, "migration",
+                           env_now_ns() + POLL_NS);
 }
 
 int tracker_freeze(struct trackers *trackers, struct tracker *tracker)

@@ -92,7 +92,7 @@ static void names_record(struct session *session, struct census *census, const g
     if (gfid_equal(&session->confinement->repaired, directory))
         return;
     session->confinement->repaired = *directory;
-    (void)!census_list(census, directory, &walker);
+    (void)census_list(census, directory, &walker);
 }
 
 static void name_ignore(void *arg, const gfid_t *parent, const char *name)
@@ -112,7 +112,7 @@ static void tree_record(struct session *session)
     if (confinement->has_walked || !census)
         return;
     confinement->has_walked = confinement->is_walking = true;
-    (void)!census_complete_tree(census, &session->subdir->gfid, &walker); /* the trace tells */
+    (void)census_complete_tree(census, &session->subdir->gfid, &walker); /* the trace tells */
     confinement->is_walking = false;
 }
 

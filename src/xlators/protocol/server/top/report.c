@@ -56,7 +56,7 @@ json_t *top_window_report(const struct top_window *window, uint64_t ended_ns, si
             0)
             return NULL;
     /* A brick without features/locks has no waits. */
-    (void)!graph_ask(paths->server->graph, LOCK_WAITS_REQUEST, question, report);
+    (void)graph_ask(paths->server->graph, LOCK_WAITS_REQUEST, question, report);
 
     top_paths_forget(paths); /* of a search that outlasted its deadline */
     for_each_in(lock, report, "locks") {

@@ -25,7 +25,7 @@ static void replace_hop(void *arg)
 {
     struct estimates *job = arg;
 
-    (void)!env_mkdirat(job->root, BRICK_OWN_DIR, 0700); /* it usually exists */
+    (void)env_mkdirat(job->root, BRICK_OWN_DIR, 0700); /* it usually exists */
     job->ret = small_file_replace(
         &(struct small_file){ job->root, ESTIMATES_PATH, job->in, .bytes = job->bytes });
 }

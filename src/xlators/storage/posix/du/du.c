@@ -97,7 +97,7 @@ static bool poll_await(struct du_job *du)
     HOLD(&posix->mutex);
 
     for (; !must_end_locked(du) && (is_full_locked(du) || du->state <= 0); has_waited = true)
-        (void)!fcond_wait_until(&posix->wake, &posix->mutex, "a poll of du", du->abandoned_ns);
+        (void)fcond_wait_until(&posix->wake, &posix->mutex, "a poll of du", du->abandoned_ns);
     return has_waited;
 }
 

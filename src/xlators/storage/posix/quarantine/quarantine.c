@@ -273,7 +273,7 @@ void quarantine_before_write(struct posix *posix, uint64_t bytes)
 
     if (quarantine->bytes > 0 &&
         atomic_fetch_sub(&quarantine->unchecked_bytes, (int64_t)bytes) < (int64_t)bytes)
-        (void)!quarantine_make_room(posix, bytes); /* the write finds out */
+        (void)quarantine_make_room(posix, bytes); /* the write finds out */
 }
 
 /* --- adding ----------------------------------------------------------------------------------- */
