@@ -6,7 +6,7 @@
     tests/model/check.py --soak       also larger searches, and each rule switched off alone
     tests/model/check.py WORD...      one search, such as GROWN=1 CONFIRM=0, with a failure's steps
 
-With MORTAR_BUILD set, the first form is not repeated until a file of this folder changes.
+The first form is not repeated once it has passed with the same files of this folder.
 """
 import glob
 import os
@@ -163,10 +163,10 @@ def verify(title, settings, expected):
     return is_right
 
 
-def verify_all(searches, build):
-    if not build:
+def verify_all(searches, is_cached):
+    if not is_cached:
         return [verify(*one) for one in searches]
-    cache = passed.Passed(build + "/passed/model", programs=["spin"])
+    cache = passed.Passed("model", programs=["spin"])
     key = cache.key([__file__, *sorted(glob.glob(HERE + "/*.pml"))])
     if key in cache:
         print("the model has not changed since these searches passed")
@@ -186,7 +186,7 @@ def main():
                      for rule, (settings, expected) in NEEDED.items()]
         controls = [settings for settings, _ in NEEDED.values()]
         searches += [(settings, settings, None) for settings in dict.fromkeys(controls + LARGE)]
-    results = verify_all(searches, None if sys.argv[1:] else os.environ.get("MORTAR_BUILD"))
+    results = verify_all(searches, is_cached=not sys.argv[1:])
     print(f"{sum(results)} passed, {results.count(False)} failed")
     return not all(results)
 

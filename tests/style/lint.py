@@ -1,14 +1,14 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Runs the linters on every source that unlinted.txt does not list. What has passed is
-remembered by content in BUILD/passed.
+remembered by content (passed.py).
 
     tests/style/lint.py BUILD [FILE...]
 """
+import concurrent.futures
 import json
 import os
 import re
-import shlex
 import subprocess
 import sys
 
@@ -18,6 +18,7 @@ import style
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 TIDY, GCC_ONLY = "clang-tidy-22", "-fzero-init-padding-bits=all"
 YAML_RULES = "{extends: default, rules: {line-length: {max: 100}, document-start: disable}}"
+IMPORTED = ("tests/lib", "tests/vhost")     # by programs outside tests/
 # The CSI driver's types include those that protoc generates.
 CSI = "integrations/kubernetes"
 CSI_TYPES = f"""{CSI}/assemble "$1"; export MYPYPATH="$1"; shift
@@ -40,9 +41,9 @@ def passes(argv):
     return done.returncode == 0
 
 
-def lint_changed(build, argv, configs, paths):
+def lint_changed(argv, configs, paths):
     """For a linter that judges each file by itself. `configs` are the files that it also reads."""
-    cache = passed.Passed(f"{build}/passed/{argv[0]}", [argv], [argv[0]])
+    cache = passed.Passed(argv[0], [argv], [argv[0]])
     keys = {path: cache.key([path, *configs]) for path in paths}
     changed = [path for path in paths if keys[path] not in cache]
     if changed and not passes(argv + changed):
@@ -62,23 +63,24 @@ def compile_commands(build):
 
 def tidy_changed(build, sources, headers, configs):
     """A source is checked again when its flags, or a header that it includes, have changed."""
-    commands, is_clean = compile_commands(build), True
-    cache = passed.Passed(build + "/passed/clang-tidy", programs=[TIDY])
-    for source in sources:
+    commands, cache = compile_commands(build), passed.Passed("clang-tidy", programs=[TIDY])
+
+    def is_clean(source):
         own = commands.get(source, [])
         folders = {os.path.relpath(os.path.join(build, word[2:])) for command in own
-                   for word in shlex.split(command) if word.startswith("-I")}
+                   for word in command.split() if word.startswith("-I")}
         inputs = passed.with_includes(source, sorted(folders | {"src"}))
         shown = "|".join(re.escape(path) + "$" for path in inputs if path in headers) or "^$"
-        argv = [TIDY, "--quiet", "-p", build, "--extra-arg=-w", "--removed-arg=" + GCC_ONLY,
+        argv = [TIDY, "--quiet", "--extra-arg=-w", "--removed-arg=" + GCC_ONLY,
                 "--header-filter=" + shown, source]
-        if (key := cache.key(inputs + configs, argv, own)) in cache:
-            continue
-        if passes(argv):
+        if (key := cache.key(inputs + configs, argv, own)) not in cache:
+            if not passes([*argv, "-p", build]):
+                return False
             cache.add([key])
-        else:
-            is_clean = False
-    return is_clean
+        return True
+
+    with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as threads:
+        return all(list(threads.map(is_clean, sources)))
 
 
 def lint(tree, paths, build):
@@ -98,21 +100,36 @@ def lint(tree, paths, build):
              ["pm", "pl"]),
             (["yamllint", "--strict", "--config-data", YAML_RULES], [], ["yaml"])):
         if files(*languages):
-            yield lint_changed(build, argv, configs(*config_names), files(*languages))
+            yield lint_changed(argv, configs(*config_names), files(*languages))
     if files("c"):
         yield tidy_changed(build, files("c"), set(files("h")), configs(".clang-tidy"))
-    yield from (passes(argv + typed) for argv, typed in type_checks(files, build) if typed)
+    for argv, typed, read in type_checks(tree, files("py"), build):
+        if typed:
+            yield types_changed(argv, typed, read)
 
 
-def type_checks(files, build):
-    """Yields each command with its files. mypy has its own cache."""
-    driver = [path for path in files("py") if path.startswith(CSI + "/")]
-    yield ["sh", "-ec", CSI_TYPES, "sh", os.path.join(build, "csi")], driver
+def types_changed(argv, typed, read):
+    """mypy judges the files together, with all that they may import."""
+    cache = passed.Passed("mypy", [typed], ["mypy", "protoc"])
+    if (key := cache.key([__file__, *read])) not in cache:
+        if not passes(argv + typed):
+            return False
+        cache.add([key])
+    return True
+
+
+def type_checks(tree, programs, build):
+    """Yields each command with the files that it checks, and those that it may read."""
+    yield (["sh", "-ec", CSI_TYPES, "sh", os.path.join(build, "csi")],
+           [path for path in programs if path.startswith(CSI + "/")],
+           [path for path in tree.paths if path.startswith(CSI + "/")])
     # The harness has no annotations, so calls into it are not checked.
-    yield (["env", "MYPYPATH=tests/lib:tests/vhost", "mypy", "--strict", "--allow-untyped-calls",
+    yield (["env", "MYPYPATH=" + ":".join(IMPORTED), "mypy", "--strict", "--allow-untyped-calls",
             "--no-warn-return-any", "--follow-imports=silent", "--scripts-are-modules",
             "--cache-dir=" + os.path.join(build, "mypy")],
-           [path for path in files("py") if not path.startswith(("tests/", CSI))])
+           [path for path in programs if not path.startswith(("tests/", CSI))],
+           [path for path in tree.paths if language(tree, path) == "py"
+            and (path.startswith(IMPORTED) or not path.startswith("tests/"))])
 
 
 def main():

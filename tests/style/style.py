@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """What a machine can check of the house style, so that it needs no argument in review.
 
-    tests/style/style.py [--root DIR] [--include DIR]... [--cc "gcc -m64"] [--cache DIR]
+    tests/style/style.py [--root DIR] [--include DIR]... [--cc "gcc -m64"] [--cache]
 
 --include is where the build put its generated headers; without it the headers that need them are
 not compiled on their own, and the run says so. Every check is one `passed` or `failed`; a violation
@@ -566,7 +566,7 @@ CHECKS = (
 CACHED = (markers, workplace, one_door, function_length, headers_alone)
 
 
-def changed_violations(tree, check, folder):
+def changed_violations(tree, check):
     """Leaves out the files that have passed this check with the same content."""
     def inputs(path):
         full = os.path.join(tree.root, path)
@@ -575,7 +575,7 @@ def changed_violations(tree, check, folder):
         return passed.with_includes(full, [os.path.join(tree.root, "src"), *tree.include])
 
     rows = ratchet_rows(tree)
-    cache = passed.Passed(os.path.join(folder, check.__name__), programs=tree.compiler[:1],
+    cache = passed.Passed(check.__name__, programs=tree.compiler[:1],
                           settings=[passed.digest(__file__), tree.compiler, rows])
     judged = tree.paths if check is not headers_alone else [
         path for path in tree.c_files("src")
@@ -596,13 +596,13 @@ def main():
     parser.add_argument("--root", default=os.path.join(os.path.dirname(__file__), "..", ".."))
     parser.add_argument("--include", action="append", default=[])
     parser.add_argument("--cc", default=os.environ.get("CC", "cc"))
-    parser.add_argument("--cache", help="where to remember what has passed")
+    parser.add_argument("--cache", action="store_true", help="leave out what has passed before")
     options = parser.parse_args()
     tree = Tree(os.path.abspath(options.root), [os.path.abspath(one) for one in options.include],
                 shlex.split(options.cc))
     failed = 0
     for name, check in CHECKS:
-        violations = (changed_violations(tree, check, options.cache)
+        violations = (changed_violations(tree, check)
                       if options.cache and check in CACHED else list(check(tree)))
         failed += bool(violations)
         for path, line, what in violations:

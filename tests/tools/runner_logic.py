@@ -7,10 +7,12 @@ import os
 import pathlib
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
 import unittest
+import unittest.mock
 
 TESTS = pathlib.Path(__file__).resolve().parents[1]
 sys.path[1:1] = [str(TESTS), str(TESTS / "style")]
@@ -358,10 +360,14 @@ class Search(unittest.TestCase):
 
 
 class Cache(Case):
+    def setUp(self):
+        super().setUp()
+        self.enterContext(unittest.mock.patch.dict(os.environ, MORTAR_PASSED=f"{self.dir}/passed"))
+
     def is_cached(self, *settings, add=False):
         for function in (passed.content, passed.digest, passed.direct_includes):
             function.cache_clear()
-        cache = passed.Passed(str(self.dir / "passed"), settings)
+        cache = passed.Passed("a", settings)
         key = cache.key(passed.with_includes(str(self.dir / "a.c"), [str(self.dir / "include")]))
         if add:
             cache.add([key])
@@ -379,6 +385,25 @@ class Cache(Case):
             self.assertFalse(self.is_cached(), name)
             (self.dir / name).write_text(text)
             self.assertTrue(self.is_cached(), name)
+
+    def test_a_pass_counts_in_another_checkout(self):
+        script = ("import passed; cache = passed.Passed('a'); key = cache.key([passed.__file__]);"
+                  "print(key in cache); cache.add([key])")
+        found = []
+        for checkout in "first", "second":
+            (folder := self.dir / checkout / "tests/style").mkdir(parents=True)
+            shutil.copy(passed.__file__, folder)
+            found += subprocess.check_output([sys.executable, "-c", script], cwd=folder).split()
+        self.assertEqual(found, [b"False", b"True"])
+
+    def test_the_headers_of_the_system_are_inputs(self):
+        (self.dir / "system.c").write_text("#include <errno.h>\n")
+        self.assertIn("/usr/include/errno.h", passed.with_includes(f"{self.dir}/system.c", []))
+
+    def test_a_record_that_cannot_be_written_stays_empty(self):
+        for name in "a.c", "passed":
+            (self.dir / name).write_text("")
+        self.assertEqual([self.is_cached(add=True), self.is_cached()], [False, False])
 
 
 if __name__ == "__main__":
