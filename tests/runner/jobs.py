@@ -16,6 +16,10 @@ COMPILER_MIB = 512
 INSTRUMENTED = ["-Dwerror=false", "-Db_lundef=false", "-Ddebug=false", "-Dc_args=-g1"]
 # gold links these large programs in a third of the time.
 QUICK_LINKER = {"CC_LD": "gold"} if shutil.which("ld.gold") else {}
+# meson finds ccache by itself, unless CC is set. With the build directory left out of its hashes,
+# all checkouts share their objects; debugging information may then name another checkout.
+SHARED_OBJECTS = {"CCACHE_NOHASHDIR": "1"}
+CLANG = "ccache clang-22" if shutil.which("ccache") else "clang-22"
 # name: (meson's options, the environment of the build and of its tests)
 BUILDS = {
     "": ([], {}),
@@ -25,7 +29,7 @@ BUILDS = {
     "tsan": ([*INSTRUMENTED, "-Db_sanitize=thread", "-Doptimization=g"],
              {"TSAN_OPTIONS": "halt_on_error=1:abort_on_error=1:history_size=4"}),
     "fuzz": ([*INSTRUMENTED, "-Db_sanitize=address,undefined", "-Dfuzz=true"],
-             {"CC": "clang-22"}),
+             {"CC": CLANG}),
 }
 
 
@@ -49,8 +53,8 @@ def build_job(base, build, parts, after):
     if not os.path.exists(os.path.join(folder, "build.ninja")):
         setup = shlex.join(["meson", "setup", folder, "--prefix=/usr", *options])
         command = f"{setup} && {command}"
-    return Job(("build " + build).strip(), ["sh", "-c", command], 1, cores, LONG_LIMIT_S, env,
-               after, is_build=True, memory=cores * COMPILER_MIB)
+    return Job(("build " + build).strip(), ["sh", "-c", command], 1, cores, LONG_LIMIT_S,
+               {**SHARED_OBJECTS, **env}, after, is_build=True, memory=cores * COMPILER_MIB)
 
 
 def test_job(base, level, seed, part, after):
