@@ -85,7 +85,9 @@ def run_fixed(args):
     if args.list:
         return list_parts(chosen)
     done = []
-    execute(args, chosen, args.seed or 1, done.append)
+    for stage in plan.stages(chosen):
+        if all(result.verdict == results.PASSED for result in done):
+            execute(args, stage, args.seed or 1, done.append)
     conclude(args, done)
     ran = {result.name: result.verdict for result in done}
     verdicts = [ran.get(part.name) for part in chosen] + broken_builds(done)

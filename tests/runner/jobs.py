@@ -37,6 +37,15 @@ def build_dir(base, build):
     return os.path.abspath(base) + ("-" + build if build else "")
 
 
+def ninja_words(ninja, target):
+    """`DIR/` stands for all programs below that directory, and `*.h` for the generated headers."""
+    if target == "*.h":
+        return f"$({ninja} -t targets rule CUSTOM_COMMAND | grep '[.]h$')"
+    if target.endswith("/"):
+        return f"$({ninja} -t targets rule c_LINKER | grep ^{shlex.quote(target)})"
+    return shlex.quote(target)
+
+
 def build_job(base, build, parts, after):
     """Builds the targets that these parts need."""
     options, env = BUILDS[build]
@@ -44,11 +53,9 @@ def build_job(base, build, parts, after):
     targets = sorted({target for part in parts for target in part.targets})
     cores = len(os.sched_getaffinity(0))
     ninja = shlex.join(["ninja", "-C", folder, "--quiet", "-j", str(cores)])
-    # A target that ends with a slash stands for all programs below that directory.
-    command = " ".join([ninja] + [
-        f"$({ninja} -t targets rule c_LINKER | grep ^{shlex.quote(target)})" if target.endswith("/")
-        else shlex.quote(target) for target in targets]) if targets else "true"
-    if any(target.endswith("/") for target in targets):  # or that list could be outdated
+    words = [ninja_words(ninja, target) for target in targets]
+    command = " ".join([ninja, *words]) if targets else "true"
+    if any(word.startswith("$(") for word in words):    # or their lists could be outdated
         command = f"{ninja} build.ninja && {command}"
     if not os.path.exists(os.path.join(folder, "build.ninja")):
         setup = shlex.join(["meson", "setup", folder, "--prefix=/usr", *options])

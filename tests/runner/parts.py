@@ -34,6 +34,7 @@ class Part:
     alone: bool = False
     timed: bool = False
     first: bool = False
+    gate: bool = False
 
 
 def levels_up_to(level):

@@ -78,6 +78,11 @@ def within(parts, seconds, cores):
     return chosen
 
 
+def stages(parts):
+    """The gates are quick to fail and to fix, so nothing else is built until they have passed."""
+    return [[part for part in parts if part.gate == is_gate] for is_gate in (True, False)]
+
+
 def in_order(parts):
     """Long parts start early, so that none is left running by itself at the end."""
     return sorted(parts, key=lambda part: (part.alone, not part.first, -part.seconds))

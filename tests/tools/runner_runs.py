@@ -208,6 +208,13 @@ def a_check_counts_parts_and_keeps_its_budget(test):
     test.check("1421 of 1420" in tree.result.text, tree.result.text)
 
 
+def a_failed_gate_stops_a_check(test):
+    for gate, expected in (PASS, (0, ["a", "b"])), ("false", (1, ["a"])):
+        tree = Tree(test, a=(gate, {"level": "check", "gate": True}), b=(PASS, {"level": "check"}))
+        tree.argv[-1] = "check"
+        test.equal(tree.run()[:2], expected, gate)
+
+
 def only_timed_parts_of_the_queue_assert_time_bounds(test):
     tells = "echo $MORTAR_TIMED >>build/told; " + PASS
     tree = Tree(test, a=(tells, {"level": "check", "timed": True}), b=(tells, {"level": "check"}))
@@ -277,7 +284,7 @@ def a_selection_that_matches_nothing_fails(test):
 def scenario(test):
     for check in (limited_runs_add_up_to_one_release, a_killed_release_is_resumed,
                   a_failure_stands_until_the_sources_change, a_broken_build_fails_the_run,
-                  a_check_counts_parts_and_keeps_its_budget,
+                  a_check_counts_parts_and_keeps_its_budget, a_failed_gate_stops_a_check,
                   results_outlive_the_tree_and_a_crash, the_queue_takes_what_a_release_leaves,
                   guests_and_large_parts_do_not_overlap, an_expected_failure_is_listed,
                   only_timed_parts_of_the_queue_assert_time_bounds, a_soak_goes_on_with_new_seeds,
