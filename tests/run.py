@@ -13,14 +13,14 @@ import signal
 import sys
 import time
 
-from runner import jobs, journal, parts, plan, published, record, results, schedule, standing_queue
+from runner import budget, jobs, journal, parts, plan, published, record, results, schedule
+from runner import standing_queue
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
 
-def enforce_budgets():
-    print(*plan.enforce_budgets(parts.load("check"), parts.load("release")), sep="\n",
-          file=sys.stderr)
+def enforce_release_budget():
+    print(budget.enforce_release(plan.release(parts.load("release"))), file=sys.stderr)
 
 
 def execute(args, chosen, seed, on_result, before_start=lambda job: None):
@@ -79,7 +79,7 @@ def list_parts(chosen):
 def run_fixed(args):
     """quick and check: a fixed list with a fixed seed."""
     if args.level == "check":
-        enforce_budgets()
+        enforce_release_budget()
     chosen = parts.load(args.level) if args.area is None else parts.of_area(args.area)
     chosen = plan.in_order(map(plan.untimed, parts.named(chosen, args.only)))
     if args.list:
@@ -91,6 +91,10 @@ def run_fixed(args):
     conclude(args, done)
     ran = {result.name: result.verdict for result in done}
     verdicts = [ran.get(part.name) for part in chosen] + broken_builds(done)
+    if args.level == "check":
+        is_kept, costs = budget.of_check(chosen, done)
+        print(costs)
+        verdicts += [] if is_kept else [results.FAILED]
     print(results.last_line(verdicts))
     return set(verdicts) == {results.PASSED}
 
@@ -104,7 +108,7 @@ def release_plan(everything, kept):
 
 def run_release(args):
     """--only also reaches the parts of the queue."""
-    enforce_budgets()
+    enforce_release_budget()
     everything = parts.load("queue")
     named = args.only and parts.named(plan.all_forms(everything), args.only)
     if args.list:

@@ -35,6 +35,7 @@ class Part:
     timed: bool = False
     first: bool = False
     gate: bool = False
+    cached: bool = False
 
 
 def levels_up_to(level):

@@ -1,21 +1,10 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""The budgets of a check and a release, and which parts a release leaves to the queue.
-
-Costs are CPU-seconds on two cores, which have 1,800 in 15 minutes and 10,800 in 90. The budgets are
-lower, because the cores are not busy all the time.
-"""
+"""Which parts a release runs, which it leaves to the queue, and in what order."""
 import dataclasses
 
-from .parts import Refused, levels_up_to
+from .parts import levels_up_to
 
-CORES = 2
-CHECK_BUDGET, RELEASE_BUDGET = 1420, 9550
-RELEASE_BUILDS = 1500   # the four builds of jobs.BUILDS
 TIMED_SUFFIX = ", timed"
-
-
-def cost(part):
-    return CORES * part.seconds if part.alone else part.cpu
 
 
 def untimed(part):
@@ -46,25 +35,6 @@ def queue(parts):
 
 def all_forms(parts):
     return release(parts) + queue(parts)
-
-
-def check_cost(parts):
-    return sum(map(cost, parts))
-
-
-def release_cost(parts):
-    return RELEASE_BUILDS + sum(map(cost, release(parts)))
-
-
-def enforce_budgets(check_parts, release_parts):
-    """Returns a line for each level, or refuses."""
-    lines = []
-    for level, total, budget in (("check", check_cost(check_parts), CHECK_BUDGET),
-                                 ("release", release_cost(release_parts), RELEASE_BUDGET)):
-        lines.append(f"a {level} declares {total:.0f} of {budget} CPU-seconds")
-        if total > budget:
-            raise Refused(lines[-1] + ": shorten a part, or move one to a higher level")
-    return lines
 
 
 def within(parts, seconds, cores):

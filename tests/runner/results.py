@@ -92,7 +92,7 @@ def show_failures(results):
 
 
 def show_costs(results):
-    """The budgets mean something only while the declared times are true."""
+    """The schedule and the budgets rely on the declared times."""
     tests = [result for result in results if not result.is_build]
     for result in tests:
         if result.cpu > OVERRUN_FACTOR * result.declared_cpu + OVERRUN_MIN_S:

@@ -17,7 +17,8 @@ import unittest.mock
 TESTS = pathlib.Path(__file__).resolve().parents[1]
 sys.path[1:1] = [str(TESTS), str(TESTS / "style")]
 import passed
-from runner import jobs, journal, parts, plan, published, record, results, schedule, standing_queue
+from runner import budget, jobs, journal, parts, plan, published, record, results, schedule
+from runner import standing_queue
 from runner.results import FAILED, GLUSTERFS, PASSED
 
 # Other distributions, GlusterFS against itself, benchmarks, and a million files.
@@ -135,22 +136,36 @@ class Declarations(unittest.TestCase):
 
 
 class Budgets(unittest.TestCase):
-    def test_a_check_may_fill_its_budget_and_no_more(self):
-        full = [part("a", plan.CHECK_BUDGET - 1), part("b", 1)]
-        plan.enforce_budgets(full, [])
-        with self.assertRaisesRegex(parts.Refused, "a check declares"):
-            plan.enforce_budgets([*full, part("c", 1)], [])
+    THIRD = budget.CHECK / 3
+
+    def is_kept(self, *measured, **keys):
+        """Each part declares a third of the budget. The keys are the last one's."""
+        some = [part(str(at), self.THIRD, **(keys if at == len(measured) - 1 else {}))
+                for at in range(len(measured))]
+        done = [results.Result(one.name, PASSED, [], "", 1, cpu, one.cpu, False)
+                for one, cpu in zip(some, measured)]
+        done.append(results.Result("build", PASSED, [], "", 1, 9999, 2, True))
+        return budget.of_check(some, done)[0]
+
+    def test_a_check_may_use_its_budget_and_no_more(self):
+        self.assertTrue(self.is_kept(self.THIRD, self.THIRD, self.THIRD))
+        self.assertFalse(self.is_kept(self.THIRD, self.THIRD, self.THIRD + 1))
+
+    def test_a_slow_machine_fails_no_check_and_excuses_no_further_part(self):
+        self.assertTrue(self.is_kept(*[4 * self.THIRD] * 3))
+        self.assertFalse(self.is_kept(*[4 * self.THIRD] * 4))
+
+    def test_an_empty_cache_fails_no_check(self):
+        self.assertTrue(self.is_kept(self.THIRD, self.THIRD, 9999, cached=True))
 
     def test_a_release_counts_its_builds(self):
+        left = budget.RELEASE - budget.RELEASE_BUILDS
+        budget.enforce_release([part("a", left)])
         with self.assertRaisesRegex(parts.Refused, "a release declares"):
-            plan.enforce_budgets([], [part("a", plan.RELEASE_BUDGET - plan.RELEASE_BUILDS + 1)])
+            budget.enforce_release([part("a", left + 1)])
 
     def test_a_part_that_runs_alone_costs_all_cores(self):
-        self.assertEqual(plan.check_cost([part("a", 1, seconds=50, alone=True)]), 100)
-
-    def test_the_queue_costs_a_release_nothing(self):
-        some = [part("a", 5, timed=True), part("b", 9000, level="queue"), part("c", 9, guest=True)]
-        self.assertEqual(plan.release_cost(some), plan.RELEASE_BUILDS + 5)
+        self.assertEqual(budget.declared(part("a", 1, seconds=50, alone=True)), 100)
 
     def test_a_time_limit_takes_the_first_parts_that_fit(self):
         some = [part("long", 61), part("a", 60), part("b", 50), part("c", 20), part("d", 10)]

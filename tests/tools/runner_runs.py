@@ -202,10 +202,11 @@ def a_check_counts_parts_and_keeps_its_budget(test):
     tree.argv[-1] = "check"
     test.equal((tree.run()[:2], tree.last_line()),
                ((1, ["a", "b", "c"]), "1 passed, 2 failed, 0 skipped"), "the count")
-    tree = Tree(test, a=(PASS, {**check, "cpu": 1421}))
+    test.check(re.search(r"the check took \d+ of 1800 CPU", tree.result.text), "its measured cost")
+    tree = Tree(test, a=(PASS, check), b=(PASS, {"cpu": 99999}))
     tree.argv[-1] = "check"
-    test.equal(tree.run()[:2], (1, []), "over its budget, nothing runs")
-    test.check("1421 of 1420" in tree.result.text, tree.result.text)
+    test.equal(tree.run()[:2], (1, []), "with a release over its budget, nothing runs")
+    test.check("a release declares" in tree.result.text, tree.result.text)
 
 
 def a_failed_gate_stops_a_check(test):
