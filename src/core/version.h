@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#define MORTAR_VERSION "0.9"
+#define MORTAR_VERSION "0.10"
 
 /* Abbreviated; "unknown" without a git checkout. Only the programs that print it link commit.c,
  * so a new commit recompiles one line and leaves the libraries and tests alone. */

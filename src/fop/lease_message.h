@@ -29,7 +29,7 @@ enum lease_message_type {
 enum {
     /* No program of that mount believes that it has a lock on the file. */
     LEASE_ID_UNLOCKED = 0,
-    /* The token of a request that is not pinned: the client knows MESSAGE_TABLE. */
+    /* The token of a request that is not pinned: a brick of 0.9 demands it for a table. */
     LEASE_TOKEN_CHECKS = 1,
 };
 

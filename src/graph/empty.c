@@ -69,18 +69,9 @@ static const struct option trash_options[] = {
     OPTION_END,
 };
 
-/* Tells glusterd that this brick guards the clients' trash. */
-static int trash_ask(struct xlator *xl, const char *what, const struct json_t *request,
-                     struct json_t *answer)
-{
-    (void)xl, (void)request, (void)answer;
-    return strcmp(what, "trash-supported") == 0 ? 0 : -EOPNOTSUPP;
-}
-
 static const struct xlator_type trash = {
     .name = "features/trash",
     .options = trash_options,
-    .ask = trash_ask,
     .empty_because = "clients keep deleted files, with features/trash-client",
     .children_min = 1,
     .children_max = 1,
@@ -224,17 +215,6 @@ static const struct xlator_type symlink_cache = {
     .reconfigure = empty_reconfigure,
 };
 
-/* --- performance/delegation ------------------------------------------------------------------- */
-
-static const struct xlator_type delegation = {
-    .name = "performance/delegation",
-    .empty_because = "Mortar 0.9 removed directory delegation, which could lose closed files",
-    .children_min = 1,
-    .children_max = 1,
-    .init = empty_init,
-    .reconfigure = empty_reconfigure,
-};
-
 /* --- performance/decompounder ----------------------------------------------------------------- */
 
 static const struct xlator_type decompounder = {
@@ -352,7 +332,6 @@ const struct xlator_type *const registry_empty[] = {
     &namespace,
     &sdfs,
     &symlink_cache,
-    &delegation,
     &decompounder,
     &quiesce,
     &mac_compat,

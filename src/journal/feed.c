@@ -3,7 +3,6 @@
 
 #include "core/env.h"
 #include "core/sync.h"
-#include "fop/previous_release.h"
 #include "graph/gate.h"
 #include "graph/graph.h"
 #include "rpc/command.h"
@@ -134,8 +133,7 @@ static void brick_tell(void *arg)
     AUTO(dict) reply = NULL;
     int64_t since_ns = 0, is_whole = 0;
 
-    brick->error = request ? previous_release_tell(request) : -ENOMEM;
-    brick->error = brick->error ?: brick_call(brick, JOURNAL_TELL, request, &reply);
+    brick->error = request ? brick_call(brick, JOURNAL_TELL, request, &reply) : -ENOMEM;
     if (brick->error == 0 &&
         (journal_cursor_parse(dict_get_str(reply, JOURNAL_FIRST_KEY), &brick->first) < 0 ||
          journal_cursor_parse(dict_get_str(reply, JOURNAL_END_KEY), &brick->end) < 0 ||

@@ -1,19 +1,17 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""A migration or an upgrade cuts nobody off, and `volume close` then shuts all others out."""
+"""A migration cuts nobody off, and `volume close` then shuts all others out."""
 import contextlib
 import pathlib
 import subprocess
 import sys
 
-sys.path[1:1] = [str(pathlib.Path(__file__).resolve().parents[1] / name)
-                 for name in ("lib", "safety")]
+sys.path.insert(1, str(pathlib.Path(__file__).resolve().parents[1] / "lib"))
 import clinic as clinics
 import cluster
 import harness
 import netns
 import nfs
-import rolling_upgrade
 import support
 from support import EXPORTED, SECRET
 
@@ -84,20 +82,11 @@ def an_owner_can_leave_it_open(test, site):
 
 
 def story(test):
-    build = harness.build_dir()
-    if test.args.release:
-        with test.step("build the earlier release", limit=2 * rolling_upgrade.BUILD_LIMIT_S):
-            build = rolling_upgrade.build_release(test)
-        if not build:
-            test.skip("the release is not in this checkout's git history")
-            return
     with test.step("the older pool", limit=600):
-        kind = "ours" if test.args.release else "genuine"
-        with rolling_upgrade.programs_from(build):
-            site = support.Site(test, 2, kind)
-            site.bricks = site.create("v", "replica 2").bricks
-            site.create("public")
-            mount = site.pool.mount("v", kind, on=site.near)
+        site = support.Site(test, 2, "genuine")
+        site.bricks = site.create("v", "replica 2").bricks
+        site.create("public")
+        mount = site.pool.mount("v", "genuine", on=site.near)
         replace_programs(site)
     with test.step("volume close keeps the users", limit=600):
         close_keeps_the_users(test, site, mount)
@@ -106,5 +95,4 @@ def story(test):
 
 
 if __name__ == "__main__":
-    harness.main(story, __doc__, lambda parser: parser.add_argument(
-        "--release", action="store_true", help="begin with the previous release, not GlusterFS"))
+    harness.main(story, __doc__)

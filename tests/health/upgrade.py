@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""A pool of release 0.8 is upgraded with `pool restart`, while that release's clients write and
+"""A pool of the previous release is upgraded with `pool restart`, while its clients write and
 verify. They get no error."""
 import os
 import sys
@@ -30,7 +30,7 @@ def install_packages(test, clinic, installation):
     installation.upgrade()
     clinics.restart_glusterd(clinic.pool[0])
     for server in clinic.pool.servers[1:]:
-        finding = clinic.see("SERVER_OUTDATED", "open", server.name, "since been replaced")
+        finding = clinic.see("SERVER_OUTDATED", "healthy", server.name, "since been replaced")
         test.equal(clinic.reports[-1]["volumes"][0]["redundancy"], 1, "a mixed pool is whole")
         test.await_true(
             lambda: clinic.here.try_gluster("pool", "can-stop", server.name).status == 0,
@@ -60,12 +60,12 @@ def main(test):
     with test.step("install the packages", limit=600):
         install_packages(test, clinic, installation)
     with test.step("pool restart", limit=1200):
-        test.equal(clinic.see("PROGRAM_OUTDATED", "open")["fix"], "gluster pool restart", "fix")
+        test.equal(clinic.see("PROGRAM_OUTDATED", "healthy")["fix"], "gluster pool restart", "fix")
         print(clinic.here.run([f"{clinic.bin}/gluster", "pool", "restart"], limit=1000).text)
         programs = {os.readlink(f"/proc/{pid}/exe") for server in clinic.pool.servers
                     for pid in server.pids("--volfile-id")}
         test.equal(programs, {installation.dir + "/src/mgmt/glusterfsd"}, "what runs now")
-        clinic.see("CLIENT_OUTDATED", "open", text="an earlier Mortar")
+        clinic.see("CLIENT_OUTDATED", "healthy", text="an earlier Mortar")
     with test.step("nothing was lost", limit=600):
         for crew in teams:
             await_work(crew)

@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""glusterd refuses a server of release 0.7, says how to upgrade it, and accepts one of 0.8.
+"""glusterd refuses a server of release 0.8, says how to upgrade it, and accepts one of 0.9.
 
-A script with the server's key stands in for its glusterd. Both releases send the same hello, and
-only 0.8 knows the step `quota-owners-supported`.
+A script with the server's key stands in for its glusterd. The hello of 0.8 names no release.
 """
 import contextlib
 import errno
@@ -26,10 +25,9 @@ import non_members
 import pools
 
 ADVICE = "Upgrade with a stop"
-PROBE = "quota-owners-supported"
 
 
-def serve(sock, hello, release, record):
+def serve(sock, hello, record):
     with contextlib.suppress(OSError, management.Refused), sock:
         while True:
             mark, = struct.unpack(">I", management.receive(sock, 4))
@@ -37,15 +35,14 @@ def serve(sock, hello, release, record):
             request = json.loads(call[call.index(b'{"command"'):].rstrip(b"\0"))
             name = request.get("request", request)["command"]
             unknown = {"ret": -1, "errno": errno.EOPNOTSUPP}
-            step = {"ret": 0} if (release, name) == ("0.8", PROBE) else unknown
-            reply = hello if name == "hello" else {"ret": 0, "reply": step}
+            reply = hello if name == "hello" else {"ret": 0, "reply": unknown}
             print(name, file=record, flush=True)
             body = call[:4] + struct.pack(">5I", 1, 0, 0, 0, 0)
             body += management.opaque(json.dumps(reply).encode())
             sock.sendall(struct.pack(">I", 0x80000000 | len(body)) + body)
 
 
-def stand_in(key, hello, release, record_path):
+def stand_in(key, hello, record_path):
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(key)
     with socket.create_server(("", non_members.PEER_PORT)) as listener, \
@@ -54,7 +51,7 @@ def stand_in(key, hello, release, record_path):
             with contextlib.suppress(OSError):
                 sock = context.wrap_socket(listener.accept()[0], server_side=True)
                 threading.Thread(target=serve,
-                                 args=(sock, json.loads(hello), release, record)).start()
+                                 args=(sock, json.loads(hello), record)).start()
 
 
 def hello_of(server, caller):
@@ -67,11 +64,13 @@ def hello_of(server, caller):
 def running(pool, server, release):
     """Yields a function that returns the names of the requests so far."""
     hello, record = hello_of(server, pool[0]), pathlib.Path(server.dir, "requests")
-    del hello["release"]
+    hello["release"] = release
+    if release == "0.8":
+        del hello["release"]
     server.kill()
     record.write_text("")
     argv = [*server.prefix, sys.executable, os.path.abspath(__file__), "stand-in",
-            non_members.key_of(server), json.dumps(hello), release, record]
+            non_members.key_of(server), json.dumps(hello), record]
     with subprocess.Popen(argv) as script:
         try:
             yield lambda: set(record.read_text().split())
@@ -88,7 +87,7 @@ def await_state(test, pool, name, state):
 def an_old_member_is_refused(test, pool):
     s1, s2, s3 = pool.servers
     pool.create("v", "replica 3")
-    with running(pool, s3, "0.7") as requests:
+    with running(pool, s3, "0.8") as requests:
         await_state(test, pool, "s3", pools.REJECTED)
         s1.gluster("volume", "set", "v", "user.key", "value")
         report = json.loads(s1.try_gluster("health", "--json").text)
@@ -104,18 +103,18 @@ def an_old_member_is_refused(test, pool):
         test.await_true(lambda: ADVICE in s1.try_gluster("volume", "reset", "v").text,
                         "it does not count for a majority")
         s2.start()
-        test.equal(requests(), {"hello", PROBE}, "what it was sent")
+        test.equal(requests(), {"hello"}, "what it was sent")
     pools.await_whole(pool.servers)
 
 
 def a_member_of_the_previous_release_is_used(test, pool):
-    with running(pool, pool[2], "0.8") as requests:
-        test.await_true(lambda: {PROBE, "log"} <= requests(), "it gets the log")
+    with running(pool, pool[2], "0.9") as requests:
+        test.await_true(lambda: "log" in requests(), "it gets the log")
         await_state(test, pool, "s3", pools.MEMBER)
 
 
 def an_old_server_cannot_join(test, pool):
-    with running(pool, pool.add_server(), "0.7"):
+    with running(pool, pool.add_server(), "0.8"):
         test.await_true(lambda: "install this release there first" in pool[0].try_gluster(
             "peer", "probe", "s4").text, "the probe is refused")
 

@@ -17,7 +17,7 @@ import rolling_upgrade
 
 def main(test):
     with test.step("release 0.8", limit=rolling_upgrade.BUILD_LIMIT_S):
-        release = rolling_upgrade.build_release(test)
+        release = rolling_upgrade.build_release(test, "79797e96")
         if not release:
             test.skip("the git history is missing")
             return

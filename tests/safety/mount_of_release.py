@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""This program takes over a mount of release 0.8, by a hand-over under load and after a crash."""
+"""This program takes over a mount of the previous release, under load and after a crash."""
 import errno
 import fcntl
 import os

@@ -19,7 +19,7 @@ import healing
 import history
 import rounds
 
-RELEASE = "79797e96"    # 0.8
+RELEASE = "aea6b48e"    # 0.9
 KINDS = ("replica", "dispersed", "sharded")
 GIT = ["git", "-c", "safe.directory=*", "-C", os.path.join(HERE, "..", "..")]
 CACHE = os.path.abspath(os.environ.get("MORTAR_RELEASES") or "/var/cache/mortar/releases")
@@ -28,9 +28,9 @@ QUICK_BUILD = ["-Doptimization=g", "-Ddebug=false", "-Dtests=false", "-Dwerror=f
 PAUSE_S, SYNCED_PER_PHASE = 0.3, 60
 
 
-def build_release(test):
+def build_release(test, commit=RELEASE):
     """Returns its build directory, or None without the history."""
-    found = test.run([*GIT, "rev-parse", "--verify", "--quiet", RELEASE + "^{commit}"], ok=None)
+    found = test.run([*GIT, "rev-parse", "--verify", "--quiet", commit + "^{commit}"], ok=None)
     if found.status != 0:
         return None
     source = f"{CACHE}/{found.text.strip()}"
@@ -40,7 +40,7 @@ def build_release(test):
         if not os.path.exists(source + "/complete"):
             shutil.rmtree(source, ignore_errors=True)   # a crash may have left empty files
             os.mkdir(source)
-            test.run([*GIT, "archive", "-o", source + "/source.tar", RELEASE])
+            test.run([*GIT, "archive", "-o", source + "/source.tar", commit])
             test.run(["tar", "-xf", "source.tar"], cwd=source)
             test.run(["meson", "setup", "build", "--prefix=/usr", *QUICK_BUILD], cwd=source,
                      limit=BUILD_LIMIT_S)

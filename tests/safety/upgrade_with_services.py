@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""A pool of release 0.8 is upgraded one server at a time, while that release's clients run the
+"""A pool of the previous release is upgraded one server at a time, while its clients run the
 chaos test's workloads. Its dispersed volume has snapshots, quota, bitrot detection, a glusterfind
 session and a secondary. Each of them works in the mixed pool and keeps its stored state."""
 import contextlib

@@ -6,7 +6,7 @@ import subprocess
 import sys
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-PROGRAMS = ["safety/rolling_upgrade.py", "safety/mount_of_release.py", "access/older.py --release"]
+PROGRAMS = ["safety/rolling_upgrade.py", "safety/mount_of_release.py", "safety/mixed_pool.py"]
 
 
 def passes(program):

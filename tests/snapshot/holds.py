@@ -64,8 +64,7 @@ def a_schedule_keeps_its_count_beside_a_held_one(test, site):
 def a_server_that_is_down_learns_of_the_hold(test, site):
     site.snapshot("release", "kept")
     site.pool[2].kill()
-    site.refuses("snapshot hold kept", "If it has been upgraded, add 'force'")
-    site.snapshot("hold", "kept", "force")
+    site.snapshot("hold", "kept")
     site.pool[2].start()
     site.await_pool()
     site.await_true(lambda: HELD in site.pool[2].try_gluster("snapshot", "delete", "kept").text,

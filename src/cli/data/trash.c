@@ -53,7 +53,7 @@ enum order_next volume_trash_parse(struct order *order)
         return ORDER_OVER;
     words_take(order);
     order_set(order, "verb", json_string(verbs[verb]));
-    /* Release 0.8 would ignore "uid" and purge everything, but it refuses if "path" is missing. */
+    /* Release 0.9 reads the path from there. */
     order_set(order, has_owner ? "owner-path" : "path",
               json_string(count > 2 ? order->args[2] : "/"));
     order_set(order, "within", json_integer((json_int_t)within_s));

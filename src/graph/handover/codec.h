@@ -16,7 +16,7 @@
 
 enum {
     HANDOVER_VERSION = 5,     /* raise it once per release, and test `version` for new fields */
-    HANDOVER_VERSION_MIN = 4, /* at most the previous release's */
+    HANDOVER_VERSION_MIN = 5, /* at most the previous release's */
     HANDOVER_WHY_SIZE = 256,
 };
 

@@ -4,12 +4,6 @@
 #include "core/sync.h"
 #include "graph/locks/parts.h"
 
-/* Release 0.8 hands over only grants, each with a session's number. The rows are made from them. */
-static bool has_only_grants(const struct handover *state)
-{
-    return state->version < 5;
-}
-
 void lock_owner_transfer(struct handover *state, struct lkowner *owner)
 {
     const uint64_t bytes = handover_number(state, owner->bytes);
@@ -32,7 +26,7 @@ static bool row_transfer(struct handover *state, struct lock_row *row)
     HANDOVER(state, row->is_flock);
     HANDOVER(state, row->is_mandatory);
     const bool is_lost = handover_number(state, row->state == LOCK_LOST);
-    row->state = is_lost && !has_only_grants(state) ? LOCK_LOST : LOCK_HELD;
+    row->state = is_lost ? LOCK_LOST : LOCK_HELD;
     return handover_require(state, row->range.start <= row->range.end && row->type <= RANGE_WRITE);
 }
 
@@ -51,18 +45,13 @@ static void rows_save(struct handover *state, const struct fd *fd, const struct 
     row_transfer(state, NULL);
 }
 
-/* Where the bricks of 0.8 differ, one has missed an upgrade. */
 static void row_load(struct handover *state, const struct lock_row *row)
 {
     struct lock_table *table = lock_table_of(row->fd->inode);
-    struct lock_walk walk = lock_walk_of((struct lock_filter){ .like = row });
 
     if (!handover_has(state, table))
         return;
     HOLD(&table->mutex);
-    for (const struct lock_row *other; (other = lock_rows_next(&table->rows, &walk));)
-        if (other->type == RANGE_WRITE && row->type == RANGE_READ)
-            return;
     if (lock_rows_update(&table->rows, row) < 0)
         handover_has(state, NULL);
 }
@@ -71,8 +60,6 @@ void lock_rows_transfer(struct handover *state, struct fd *fd)
 {
     struct lock_row row = { .fd = fd };
 
-    if (has_only_grants(state))
-        return;
     if (!state->is_loading)
         rows_save(state, fd, NULL);
     while (state->is_loading && row_transfer(state, &row) &&
@@ -84,15 +71,11 @@ void lock_grants_transfer(struct handover *state, struct fd *fd, struct lock_bri
 {
     struct lock_row grant = { .fd = fd };
 
-    if (has_only_grants(state))
-        row_transfer(state, &grant); /* a copy of a lost one, which is in the list too */
     if (!state->is_loading)
         rows_save(state, fd, brick);
     while (state->is_loading && row_transfer(state, &grant) &&
            handover_require(state, grant.state == LOCK_HELD)) {
         if (lock_grants_update(fd->inode, brick, &grant) < 0)
             handover_has(state, NULL);
-        if (has_only_grants(state))
-            row_load(state, &grant);
     }
 }

@@ -11,6 +11,7 @@ mgmt_sources += files(
     'hints.c',
     'history.c',
     'hooks.c',
+    'oldest_release.c',
     'progress.c',
     'recall.c',
     'servers.c',

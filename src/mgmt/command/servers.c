@@ -7,7 +7,6 @@
 #include "mgmt/command/dispatch.h"
 #include "mgmt/config/records/floating.h"
 #include "mgmt/pool/peers.h"
-#include "mgmt/pool/previous_release.h"
 
 enum {
     APPLY_LIMIT_S = 8,
@@ -42,8 +41,7 @@ json_t *server_serve(struct glusterd *glusterd, const json_t *envelope)
                          env_now_ns() + limit_s * NS_PER_S);
     if (ret < 0 && !only_reads)
         return command_error(-1, -ret, "It lacks the latest configuration: %s", strerror(-ret));
-    return json_pack("{s:i, s:o}", "ret", 0, "reply",
-                     previous_release_reply(name, step_run(glusterd, request)));
+    return json_pack("{s:i, s:o}", "ret", 0, "reply", step_run(glusterd, request));
 }
 
 /* --- calling ---------------------------------------------------------------------------------- */

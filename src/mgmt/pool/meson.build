@@ -21,5 +21,4 @@ mgmt_sources += files(
     'pool_machine.c',
     'pool_open.c',
     'pool_shared.c',
-    'previous_release.c',
 )

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "core/version.h"
+#include "fop/peer_release.h"
 #include "mgmt/pool/peer_parts.h"
 
 enum {
@@ -27,6 +28,11 @@ json_t *peer_hello_to_json(const struct peer_hello *hello)
                      hello->unaccepted_address);
 }
 
+bool peer_hello_is_too_old(const struct peer_hello *hello)
+{
+    return release_is_before(hello->release, PEER_RELEASE_MIN);
+}
+
 int peer_hello_of_json(const json_t *json, struct peer_hello *ret_hello)
 {
     struct peer_hello hello = {
@@ -39,10 +45,10 @@ int peer_hello_of_json(const json_t *json, struct peer_hello *ret_hello)
         .accepts_us = command_truth(json, "accepted"),
         .is_unused = command_truth(json, "unused"),
         .is_joinable = command_truth(json, "joinable"),
-        .names_release = command_text(json, "release", NULL) != NULL,
     };
 
     snprintf(hello.key, sizeof(hello.key), "%s", command_text(json, "key", ""));
+    snprintf(hello.release, sizeof(hello.release), "%s", command_text(json, "release", ""));
     snprintf(hello.our_name, sizeof(hello.our_name), "%s", command_text(json, "name", ""));
     snprintf(hello.unaccepted_address, sizeof(hello.unaccepted_address), "%.*s",
              (int)strspn(command_text(json, "unaccepted", ""), "0123456789abcdef.:"),

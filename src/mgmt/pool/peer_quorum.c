@@ -87,7 +87,7 @@ json_t *peers_explain(struct peers *peers)
                             names);
     if ((is_unformed || !peers_have_majority(peers, config)) &&
         names_in(peers, PEER_TOO_OLD, PEER_TOO_OLD, names))
-        return json_sprintf("Quorum not met: Mortar 0.7 or earlier runs on %s. %s", names,
+        return json_sprintf("Quorum not met: Mortar 0.8 or earlier runs on %s. %s", names,
                             PEER_UPGRADE_ADVICE);
     if (is_unformed && names_in(peers, PEER_REJECTED, PEER_REJECTED, names))
         return json_sprintf("This server is not part of the pool's log. To give it the pool's "

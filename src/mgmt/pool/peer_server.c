@@ -11,7 +11,6 @@
 #include "mgmt/config/records/access.h"
 #include "mgmt/pool/peer_accept.h"
 #include "mgmt/pool/peer_parts.h"
-#include "mgmt/pool/previous_release.h"
 
 enum {
     STRANGER_S = 60,
@@ -93,7 +92,7 @@ static json_t *serve_hello(struct peers *peers, struct rpc_conn *conn, const jso
     }
     if (hello.accepts_us || members_are_unformed(&config->members))
         peers_heard_from(peers, &caller);
-    return previous_release_hello(peer_hello_to_json(&hello));
+    return peer_hello_to_json(&hello);
 }
 
 static json_t *dispatch(struct peers *peers, struct rpc_request *req, const json_t *request)

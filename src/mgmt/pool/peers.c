@@ -9,7 +9,6 @@
 
 #include "mgmt/pool/peer_key.h"
 #include "mgmt/pool/peer_parts.h"
-#include "mgmt/pool/previous_release.h"
 
 enum {
     ROUND_MS = 1000,
@@ -31,11 +30,6 @@ struct peer_link {
     struct rpc_client *client;
     enum peer_state state;
     struct peer_hello hello;
-    enum {
-        RELEASE_UNKNOWN,
-        RELEASE_FITS,
-        RELEASE_TOO_OLD
-    } release;               /* of the process on this connection */
     unsigned calls;          /* in progress */
     uint64_t round_began_ns; /* of the latest round that has ended */
     bool is_unresponsive;    /* that round got no reply, not even a refusal */
@@ -109,7 +103,6 @@ static int link_connect(struct peer_link *link)
 
     if (link->state != PEER_GLUSTERFS)
         link->state = PEER_DOWN; /* nothing is sent before the new connection's key is checked */
-    link->release = RELEASE_UNKNOWN;
     rpc_client_disconnect_wait(link->client);
     AUTO_FREE char *redirect = env_now_ns() < link->redirect_until_ns ? strdup(link->redirect)
                                                                       : NULL;
@@ -123,20 +116,6 @@ static int link_connect(struct peer_link *link)
     return ret;
 }
 
-/* A peer that does not accept our key cannot be asked, but takes none of our steps either. */
-static int release_find(struct peer_link *link)
-{
-    const struct peer_hello *hello = &link->hello;
-
-    if (link->release != RELEASE_UNKNOWN || !(hello->names_release || hello->accepts_us))
-        return 0;
-    const uint64_t until_ns = env_now_ns() + PEER_CALL_LIMIT_S * NS_PER_S;
-    const int ret = hello->names_release ? 1 : previous_release_recognize(link->client, until_ns);
-    if (ret >= 0)
-        link->release = ret ? RELEASE_FITS : RELEASE_TOO_OLD;
-    return MIN(ret, 0);
-}
-
 /* Returns whether the peer was sent our epoch, so that its state may have changed. */
 static bool link_greet(struct peer_link *link)
 {
@@ -146,7 +125,7 @@ static bool link_greet(struct peer_link *link)
     int ret = rpc_client_is_connected(link->client) && !is_misdirected ? 0 : link_connect(link);
 
     if (ret == 0)
-        ret = peer_greet(link->peers, link->client, false, &link->hello) ?: release_find(link);
+        ret = peer_greet(link->peers, link->client, false, &link->hello);
     link->is_unresponsive = ret < 0 && ret != -ECONNREFUSED && ret != -EPROTONOSUPPORT;
     if (ret < 0) {
         link->state = ret == -EPROTONOSUPPORT ? PEER_GLUSTERFS : PEER_DOWN;
@@ -154,7 +133,7 @@ static bool link_greet(struct peer_link *link)
         return false;
     }
     AUTO(config) config = pool_get(link->peers->glusterd->pool);
-    if (link->release == RELEASE_TOO_OLD && is_authentic(config, link)) {
+    if (peer_hello_is_too_old(&link->hello) && is_authentic(config, link)) {
         link->state = PEER_TOO_OLD;
         return false;
     }

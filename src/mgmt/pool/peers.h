@@ -22,10 +22,12 @@ enum peer_state {
 };
 
 /* Follows a server's name. */
-#define PEER_TOO_OLD_TEXT "runs Mortar 0.7 or earlier, which cannot share a pool with this release"
+#define PEER_TOO_OLD_TEXT "runs Mortar 0.8 or earlier, which cannot share a pool with this release"
 #define PEER_UPGRADE_ADVICE                                                                        \
     "Upgrade with a stop: install this release on all servers, stop every glusterd, run "          \
     "'gluster-daemons stop' on each, and start glusterd again"
+
+enum { RELEASE_SIZE = 16 };
 
 /* What a server says of itself to whoever greets it. */
 struct peer_hello {
@@ -37,10 +39,12 @@ struct peer_hello {
     bool lists_us, accepts_us;                 /* it has a member with our UUID, with our key */
     bool is_unused;                            /* it has no peers and no volumes */
     bool is_joinable;                          /* and would join us */
-    bool names_release;                        /* it runs 0.9 or later */
+    char release[RELEASE_SIZE];                /* "" before 0.9 */
     char our_name[MEMBER_NAME_SIZE];           /* by which it can reach us; only for a probe */
     char unaccepted_address[INET6_ADDRSTRLEN]; /* ours, if it does not accept our probe */
 };
+
+bool peer_hello_is_too_old(const struct peer_hello *hello) nowait;
 
 static inline uint16_t peer_port(const struct paths *paths)
 {

@@ -11,7 +11,7 @@ foreach name : ['bricks_ask', 'bricks_calm_report', 'bricks_kick', 'bricks_repor
                 'env_resolve_unless', 'slot_probe', 'geo_program_ask', 'geo_program_run',
                 'glusterd_ask', 'glusterd_await', 'link_fini', 'link_init', 'process_spawn',
                 'volume_client_close', 'volume_client_open', 'close', 'env_linkat', 'env_mkdirat',
-                'env_renameat2']
+                'env_renameat2', 'bitrot_is_due']
     stack_wraps += '-Wl,--wrap=' + name
 endforeach
 # What mounts/ puts in the place of /dev/fuse and /proc, and the guards that it can take away.

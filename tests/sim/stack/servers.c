@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "core/version.h"
 #include "disks.h"
 #include "dns.h"
 #include "fop/warm.h"
@@ -11,6 +12,7 @@
 #include "mgmt/command/brick_pending.h"
 #include "mgmt/command/dispatch.h"
 #include "mgmt/command/servers.h"
+#include "mgmt/config/records/bitrot.h"
 #include "mgmt/config/records/placement.h"
 #include "mgmt/config/records/snapshot.h"
 #include "mgmt/config/task.h"
@@ -493,9 +495,15 @@ enum peer_state __wrap_peers_state(struct peers *peers, const gfid_t *node,
 {
     (void)peers;
     if (ret_hello)
-        *ret_hello = (struct peer_hello){ .node = *node, .names_release = volumes_get_checksums };
+        *ret_hello = (struct peer_hello){ .node = *node, .release = MORTAR_VERSION };
     const unsigned host = host_of_node(node);
     return host_life(host) && network_connects(sim_self(), host) ? PEER_UP : PEER_DOWN;
+}
+
+REPLACE(bitrot_is_due), __real_bitrot_is_due;
+bool __wrap_bitrot_is_due(const struct volume *volume)
+{
+    return volumes_get_checksums && __real_bitrot_is_due(volume);
 }
 
 REPLACE(peers_catch_up);

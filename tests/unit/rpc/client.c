@@ -39,7 +39,7 @@ static struct {
     struct lock latest;           /* of LK */
     int lock_errno;               /* refuse reclaims with it */
     bool knows_us, has_us;        /* it answers mortar.session; "resumed" */
-    enum { CURRENT, PREVIOUS, TOO_OLD } release; /* this one, 0.8 or 0.7 */
+    enum { CURRENT, PREVIOUS, TOO_OLD } release; /* 0.10, 0.9 or 0.8 */
     unsigned boot;                /* of its host, counted */
     int64_t bad_below;            /* files with lower numbers lost a lock */
     int lose_done;                /* so many operations are done, and end the connection */
@@ -82,11 +82,9 @@ static void brick_setvolume(struct rpc_request *req)
         char boot[UUID_TEXT_SIZE];
         snprintf(boot, sizeof(boot), "00000000-0000-4000-8000-%012x", brick.boot);
         check_equal(dict_set_str(answer, "mortar.boot", boot), 0);
-        if (brick.release == CURRENT)
-            check_equal(dict_set_str(answer, "mortar.version", "0.10"), 0);
-        if (brick.release == PREVIOUS && dict_get(dict, "mortar.lineage") &&
-            dict_get(dict, "mortar.generation"))
-            check_equal(dict_set_int(answer, "mortar.lineage", 1), 0);
+        if (brick.release != TOO_OLD) /* which names none */
+            check_equal(dict_set_str(answer, "mortar.version",
+                                     brick.release == CURRENT ? "0.10" : "0.9"), 0);
     }
     rpc_conn_set_user(req->conn, &brick);
     struct writer *w = rpc_reply_begin(req);

@@ -34,7 +34,7 @@ command_fn nfs_mounts_here, volfile_clients_here;
 
 /* --- read_only.c ------------------------------------------------------------------------------ */
 command_fn volume_read_only, volume_read_only_users;
-must_check int read_only_users_check(struct change *change, const struct volume *before);
+must_check int read_only_users_check(struct change *change);
 
 /* --- check.c ---------------------------------------------------------------------------------- */
 must_check int access_check(struct change *change);

@@ -191,5 +191,5 @@ int access_check(struct change *change)
         return keys_end_check(change) ?: keys_enforcement_check(change);
     return decision_keep(change, before) ?: export_limit(change, before)
                                          ?: exports_file_squash(change)
-                                         ?: read_only_users_check(change, before);
+                                         ?: read_only_users_check(change);
 }

@@ -4,8 +4,6 @@
 #include <stdio.h>
 
 #include "fop/uid_list.h"
-#include "mgmt/command/all_servers.h"
-#include "mgmt/command/ask.h"
 #include "mgmt/command/recall.h"
 #include "mgmt/features/access/access.h"
 #include "rpc/json_fields.h"
@@ -19,39 +17,14 @@ static struct uid_list users_of(const struct volume *volume)
     return users;
 }
 
-/* Bricks go on running the earlier release until they are restarted. */
-static int bricks_check(struct change *change, const struct volume *volume)
+int read_only_users_check(struct change *change)
 {
-    json_auto_t *replies = data_bricks_ask(change->glusterd, volume, READ_ONLY_USERS_REQUEST,
-                                           env_now_ns() + ASK_LIMIT_S * NS_PER_S);
-
-    for (unsigned i = 0; i < volume->brick_count; i++)
-        if (field_number(json_array_get(replies, i), "errno") == EOPNOTSUPP)
-            return refuse(change,
-                          "Brick %s:%s runs an earlier release, which would let the user write. "
-                          "Upgrade and restart it first",
-                          volume->bricks[i].host, volume->bricks[i].path);
-    return replies ? 0 : -ENOMEM;
-}
-
-int read_only_users_check(struct change *change, const struct volume *before)
-{
-    const struct uid_list former = users_of(before);
     struct uid_list users;
-    bool has_new = false;
-    const int ret = uid_list_parse(volume_option(change->volume, READ_ONLY_USERS_OPTION), &users);
 
-    if (ret < 0)
+    if (uid_list_parse(volume_option(change->volume, READ_ONLY_USERS_OPTION), &users) < 0)
         return refuse(change, "%s takes at most %d user IDs other than 0, separated by commas",
                       READ_ONLY_USERS_OPTION, UID_LIST_MAX);
-    for (unsigned i = 0; i < users.count; i++)
-        has_new |= !uid_list_has(&former, users.uids[i]);
-    if (!has_new)
-        return 0;
-    return all_servers_check_upgraded(change, "the setting",
-                                      command_truth(change->request, "force"))
-               ?: before->status == VOLUME_STARTED ? bricks_check(change, before)
-                                                   : 0;
+    return 0;
 }
 
 static int read_only_prepare(struct change *change)

@@ -2,6 +2,8 @@
 /* Gives checksums to each volume with redundancy whose owner has not decided. A volume gets them
  * in the change that creates it or gives it redundancy. The leader converts all others. */
 #include "core/log.h"
+#include "core/version.h"
+#include "mgmt/command/oldest_release.h"
 #include "mgmt/command/recall.h"
 #include "mgmt/features/bitrot/bitrot.h"
 #include "mgmt/pool/peers.h"
@@ -21,12 +23,10 @@ static bool servers_are_ready(struct glusterd *glusterd, const struct config *co
 {
     for (unsigned i = 0; i < config->members.count; i++) {
         const gfid_t *node = &config->members.list[i].node;
-        struct peer_hello hello = { 0 };
         if (gfid_equal(node, &config->node))
             continue;
-        const enum peer_state state = peers_state(glusterd->peers, node, &hello);
-        if (state == PEER_DOWN ? has_brick_on(volume, node)
-                               : !peer_is_usable(state) || !hello.names_release)
+        const enum peer_state state = peers_state(glusterd->peers, node, NULL);
+        if (state == PEER_DOWN ? has_brick_on(volume, node) : !peer_is_usable(state))
             return false;
     }
     return true;
@@ -89,24 +89,30 @@ static void volume_convert(struct glusterd *glusterd, const char *name)
                  change.message ?: "the configuration cannot be changed");
 }
 
-/* A brick of the previous release would keep checksums of the kind that has been replaced. */
-static bool is_upgraded(const json_t *report)
+/* The bricks read all their files, which would slow down the heals of an upgrade. */
+static bool upgrade_is_over(struct glusterd *glusterd, const char *name)
 {
-    for_each_in(server, report, "servers")
-        if (command_truth(server, "outdated") || field_number(server, "outdated-processes") > 0)
-            return false;
-    return !field_is_known(report, "restart");
+    struct release oldest;
+
+    if (pool_oldest_release(glusterd, &oldest) < 0)
+        return false;
+    if (!release_is_before(oldest.name, MORTAR_VERSION))
+        return true;
+    log_info("bitrot", 0, "volume %s gets no checksums while the pool runs Mortar %s", name,
+             oldest.name);
+    return false;
 }
 
 bool bitrot_default_review(struct glusterd *glusterd, const json_t *report)
 {
     AUTO(config) config = pool_get(glusterd->pool);
 
-    if (!report || !peers_is_leader(glusterd, config) || !is_upgraded(report))
+    if (!report || !peers_is_leader(glusterd, config) || field_is_known(report, "restart"))
         return false;
     for (unsigned i = 0; i < config->volume_count; i++)
         if (bitrot_is_due(config->volumes[i]) &&
-            servers_are_ready(glusterd, config, config->volumes[i]))
+            servers_are_ready(glusterd, config, config->volumes[i]) &&
+            upgrade_is_over(glusterd, config->volumes[i]->name))
             volume_convert(glusterd, config->volumes[i]->name);
     return false;
 }

@@ -88,7 +88,6 @@ static json_t *source_failure(const struct source *source, int error)
 {
     const struct brick *brick = &source->volume->bricks[source->brick];
     const char *text = error == EBUSY       ? "is already running too many of these commands"
-                       : error == EPROTO    ? "runs an earlier release. Upgrade and restart it"
                        : error == ETIMEDOUT ? "makes no progress. See 'gluster health'"
                        : error == ENOTCONN || error == ESRCH || error == EAGAIN
                            ? "has stopped or does not respond. Run the command again"
@@ -105,9 +104,6 @@ static int source_error(struct source *source)
 
     if (command_number(source->reply, "ret", -1) < 0)
         return (uint8_t)field_number(source->reply, "errno") ?: ENOTCONN;
-    if ((source->run->diff || source->run->uid) && !field_is_known(source->reply, "entries") &&
-        !command_truth(source->reply, "can-list"))
-        return EPROTO;
     if (entries != source->entries || !du_merge_awaits(source->run->merge, source->set) ||
         field_count(source->reply, "events") > 0)
         source->moved_ns = env_now_ns();

@@ -3,7 +3,6 @@
 
 #include <errno.h>
 
-#include "mgmt/command/all_servers.h"
 #include "mgmt/features/snapshots/commands.h"
 
 #define HELD_WORD "\"held\"" /* in a stored record; the others need not be parsed */
@@ -65,10 +64,8 @@ static int hold_prepare(struct change *change)
     if (is_temporary(operation->record))
         return refuse(change, "Snapshot %s is a temporary one of geo-replication. Take another",
                       operation->record->name);
-    ret = all_servers_check_upgraded(change, "the hold",
-                                     command_truth(operation->request, "force"));
     operation->record->is_held = true;
-    return ret ?: snapshot_put(change->next, operation->record);
+    return snapshot_put(change->next, operation->record);
 }
 
 static int release_prepare(struct change *change)

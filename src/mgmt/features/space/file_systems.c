@@ -273,17 +273,6 @@ static bool has_estimate(const json_t *fs, const char *id)
     return false;
 }
 
-/* A brick of an earlier release replies, but does not know the request. */
-static void outdated_note(struct glusterd *glusterd, const struct config *config, json_t *fs)
-{
-    for_each_in(brick, fs, "bricks") {
-        int error;
-        json_auto_t *reply = file_system_brick_ask(glusterd, config, brick, json_object(), &error);
-        if (!reply && (error == 0 || error == -EOPNOTSUPP))
-            field_put(fs, "outdated", json_string(field_text(brick, "path")));
-    }
-}
-
 static json_t *trash_sizes(struct glusterd *glusterd, const struct config *config)
 {
     const uint64_t until_ns = env_now_ns() + ASK_MS * NS_PER_MS;
@@ -322,8 +311,6 @@ json_t *file_systems_here(const json_t *request, void *arg)
             file_system_measure(glusterd, fs,
                                 (struct measuring){ how.since_ns, how.until_ns, .waits = true,
                                                     .is_whole = true, .only = exact });
-        if (field_is_known(request, "reserving"))
-            outdated_note(glusterd, config, fs);
         field_append(reply, "all", json_incref(fs));
     }
     field_put(reply, "files", json_integer((json_int_t)measured_files()));

@@ -39,8 +39,8 @@ json_t *file_system_brick_ask(struct glusterd *glusterd, const struct config *co
                               const json_t *brick, json_t *fields, int *ret_error);
 
 command_fn file_systems_here;
-/* Those of all servers, measured now, with the command's progress. Takes `fields`: "volume" or
- * "reserving" limits the work to that volume's, and "exact" is the ID of a snapshot.
+/* Those of all servers, measured now, with the command's progress. Takes `fields`: "volume", or
+ * "reserving" from 0.9, limits the work to that volume's, and "exact" is the ID of a snapshot.
  * Returns {"all": [..], "failed": [REPLY]}. Each has its "node" and "host" too. */
 json_t *file_systems_survey(struct glusterd *glusterd, json_t *fields);
 /* The one with that brick, or NULL. */

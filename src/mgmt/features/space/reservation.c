@@ -84,11 +84,7 @@ long long reservations_spare(const struct config *config, const json_t *fs)
 static int servers_check(struct change *change, const json_t *survey)
 {
     for_each_in(reply, survey, "failed")
-        return refuse(change,
-                      command_truth(reply, "unreachable")
-                          ? "Server %s does not respond. All servers are needed to reserve space"
-                          : "Server %s runs an earlier release, which would ignore the "
-                            "reservation. Upgrade it first",
+        return refuse(change, "Server %s does not respond. All servers are needed to reserve space",
                       field_text(reply, "host"));
     return survey ? 0 : -ENOMEM;
 }
@@ -100,11 +96,6 @@ static int brick_check(struct change *change, const json_t *survey, const struct
     if (!fs)
         return refuse(change, "The disk of brick %s:%s is missing or does not respond", brick->host,
                       brick->path);
-    if (field_is_known(fs, "outdated"))
-        return refuse(change,
-                      "Brick %s:%s runs an earlier release, which would ignore the reservation. "
-                      "Restart it first",
-                      brick->host, field_text(fs, "outdated"));
     const long long spare = reservations_spare(change->next, fs);
     if (spare < 0 && reservation_unused(change->next, file_system_brick(fs, brick->path)) > 0)
         return refuse(change, "The disk of brick %s:%s lacks %s for that reservation", brick->host,
@@ -133,7 +124,7 @@ int reservation_check(struct change *change)
     if (!before || change->is_adoption || reservation_of(volume) <= reservation_of(before))
         return clones_strip(change);
     json_auto_t *survey = file_systems_survey(change->glusterd,
-                                              json_pack("{s:s}", "reserving", volume->name));
+                                              json_pack("{s:s}", "volume", volume->name));
     int ret = servers_check(change, survey);
     for (unsigned i = 0; i < volume->brick_count && ret == 0; i++)
         ret = brick_check(change, survey, &volume->bricks[i]);

@@ -41,9 +41,7 @@ static json_t *bricks_question(struct glusterd *glusterd, const struct volume *v
         const json_t *reply = json_array_get(replies, i);
         const char *reason = command_truth(reply, "cut")      ? "has too many"
                              : field_is_known(reply, "files") ? NULL
-                             : field_number(reply, "errno") == EOPNOTSUPP
-                                 ? "runs an earlier release"
-                                 : "does not respond";
+                                                              : "does not respond";
         if (reason)
             json_array_append_new(warnings,
                                   message_to_json("Open files may be missing: brick %s:%s %s.",

@@ -87,8 +87,8 @@ static int member_admit(struct probing *probing, struct member *member)
                                   !gfid_equal(&hello->epoch.pool,
                                               &change->next->members.epoch.pool);
 
-    if (!hello->names_release)
-        return refuse(change, "%s runs Mortar 0.8 or earlier: install this release there first",
+    if (peer_hello_is_too_old(hello))
+        return refuse(change, "%s " PEER_TOO_OLD_TEXT ": install this release there first",
                       probing->host);
     if (*hello->unaccepted_address)
         return refuse(change, "%s does not accept this pool. On %s, run: gluster peer accept %s",

@@ -192,13 +192,6 @@ static void worm_forget(struct xlator *xl, struct inode *inode, void *state)
     free(state);
 }
 
-static int worm_ask(struct xlator *xl, const char *what, const struct json_t *request,
-                    struct json_t *answer)
-{
-    (void)xl, (void)request, (void)answer;
-    return strcmp(what, "retention-supported") == 0 ? 0 : -EOPNOTSUPP;
-}
-
 /* A writable descriptor would also allow truncation. */
 static unsigned worm_bypass(struct xlator *xl, struct inode *inode, struct xlator **child)
 {
@@ -236,6 +229,5 @@ const struct xlator_type xlator_features_worm = {
     .init = worm_init,
     .reconfigure = worm_reconfigure,
     .forget = worm_forget,
-    .ask = worm_ask,
     .any = worm_any,
 };

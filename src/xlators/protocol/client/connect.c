@@ -29,7 +29,6 @@
 #include "fop/keys.h"
 #include "fop/pause_wire.h"
 #include "fop/peer_release.h"
-#include "fop/previous_release.h"
 #include "fop/space_limits.h"
 #include "fop/standing.h"
 #include "graph/handover/recoveries.h"
@@ -144,7 +143,7 @@ static int setvolume_dict(struct remote *remote, const struct remote_target *tar
     if (ret == 0)
         ret = dict_set_uint(dict, USER_KEY, geteuid());
     if (ret == 0)
-        ret = remote_lineage_describe(remote, dict) ?: previous_release_request(dict);
+        ret = remote_lineage_describe(remote, dict);
     if (ret == 0 && subdir)
         ret = dict_set_str(dict, SUBDIR_GFID_KEY, gfid_format(subdir, text));
     if (ret == 0)
@@ -364,7 +363,7 @@ static int setvolume(struct remote *remote, const struct remote_target *target, 
         refused_by_brick(remote, target, result, dict_get_str(answer, "ERROR"));
         return result;
     }
-    if (peer_is_too_old(answer) && !previous_release_has_answered(answer))
+    if (peer_is_too_old(answer))
         return refuse_old_brick(remote, target);
     if (has_other_subdir(remote, answer))
         return -ESTALE; /* the next attempt names the right one */

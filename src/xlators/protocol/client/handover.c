@@ -133,8 +133,6 @@ static void fd_transfer(struct handover *state, struct xlator *xl, struct fd *fd
     HANDOVER(state, rfd->is_deferred);
     HANDOVER(state, rfd->is_bad);
     HANDOVER(state, rfd->was_listed);
-    if (state->version < 5 && handover_number(state, false)) /* 0.8 had no memory to note a lock */
-        rfd->is_bad = true;
     unsynced_transfer_fd(state, fd, rfd);
     lock_grants_transfer(state, fd, &remote->brick);
 }

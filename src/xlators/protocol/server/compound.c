@@ -10,7 +10,6 @@
 #include "fop/compound.h"
 #include "fop/fop_codec.h"
 #include "fop/lock_commands.h"
-#include "fop/previous_release.h"
 #include "fop/range_record.h"
 #include "xlators/protocol/server/session.h"
 
@@ -76,7 +75,7 @@ static int acknowledge(struct dict **xdata)
 {
     if (!*xdata)
         *xdata = dict_new();
-    return *xdata ? dict_set_int(*xdata, COMPOUND_DONE_KEY, PREVIOUS_COMPOUND_LEVEL) : -ENOMEM;
+    return *xdata ? dict_set_int(*xdata, COMPOUND_DONE_KEY, 1) : -ENOMEM;
 }
 
 /* The client does not expect to hold the lock unless it sees the acknowledgement. */

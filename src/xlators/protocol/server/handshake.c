@@ -403,8 +403,6 @@ static int find_former(struct handshake *shake)
     if (ret == 0)
         ret = dict_set_str(shake->out, VERSION_KEY, MORTAR_VERSION);
     if (ret == 0)
-        ret = previous_release_answer(shake->out, !gfid_is_null(&session->client->lineage));
-    if (ret == 0)
         ret = dict_set_str(shake->out, RESUME_TOKEN_KEY,
                            gfid_format(&session->identity.token, token));
     if (ret == 0)

@@ -7,8 +7,10 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "core/version.h"
 #include "fop/file_users.h"
 #include "fop/pause_wire.h"
+#include "fop/peer_release.h"
 #include "job/pacer.h"
 #include "rpc/command.h"
 #include "rpc/conn_flows.h"
@@ -167,11 +169,8 @@ int server_ask(struct xlator *xl, const char *what, const json_t *request, json_
     if (strcmp(what, "rdma-port") == 0)
         return json_object_set_new(answer, what, json_integer(rpc_rdma_service_port(server->rdma)))
                    ? -ENOMEM : 0;
-    if (strcmp(what, TOPOLOGY_OPTION) == 0)
-        return json_object_set_new(answer, what, json_integer(server->epochs.known)) ? -ENOMEM : 0;
-    if (strcmp(what, POOL_STATE_OPTION) == 0)
-        return json_object_set_new(answer, what, json_integer(server->keyring.rules.state))
-                   ? -ENOMEM : 0;
+    if (strcmp(what, RELEASE_REQUEST) == 0)
+        return json_object_set_new(answer, what, json_string(MORTAR_VERSION)) ? -ENOMEM : 0;
     if (strcmp(what, "link-wait-ms") == 0)
         return json_object_set_new(answer, what, json_integer(conn_waited_ns() / NS_PER_MS))
                    ? -ENOMEM : 0;

@@ -542,7 +542,6 @@ static const struct option server_options[] = {
     OPTION_NONE(OPT_PATH, "config-directory", .aliases = { "conf-dir", "volspec-directory" },
                 .help = NO_GETSPEC),
     OPTION_NONE(OPT_BOOL, "verify-volfile-checksum", .help = NO_GETSPEC),
-    OPTION_NONE(OPT_BOOL, "directory-delegation", .help = "Obsolete option of Mortar 0.4 to 0.8."),
     OPTION_NONE(OPT_BOOL, "lk-heal", .help = "Obsolete option of 3.3 to 3.12."),
     OPTION_NONE(OPT_INT, "grace-timeout", .min = 10, .max = 1800,
                 .help = "Obsolete option of 3.3 to 3.12."),

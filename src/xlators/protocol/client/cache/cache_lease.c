@@ -4,7 +4,6 @@
 #include <xxhash.h>
 
 #include "core/guards.h"
-#include "fop/previous_release.h"
 #include "xlators/protocol/client/cache/cache_parts.h"
 
 #define RENEW_NS (CACHE_TERM_NS / 4)
@@ -142,7 +141,7 @@ static void renew_locked(struct cache *cache, uint64_t now_ns)
                                              : NULL;
     if (!call)
         return;
-    const struct cache_renewal renewal = { now_ns, PREVIOUS_RENEWAL_EPOCH, cache->has_kernel };
+    const struct cache_renewal renewal = { .sent_ns = now_ns, .flags = cache->has_kernel };
     cache_renewal_write(rpc_call_writer(call), &renewal);
     (void)rpc_call_send(call); /* otherwise the leases lapse */
 }

@@ -6,7 +6,6 @@
 #include <xxhash.h>
 
 #include "fop/keys.h"
-#include "fop/previous_release.h"
 #include "xlators/protocol/client/connection/link.h"
 
 #define SETTLE_LIMIT_NS (4 * NS_PER_S)
@@ -17,7 +16,7 @@ int remote_lineage_describe(const struct remote *remote, struct dict *handshake)
     char text[UUID_TEXT_SIZE];
 
     if (gfid_is_null(&lineage->secret))
-        return previous_release_probe(handshake);
+        return 0;
     return dict_set_str(handshake, LINEAGE_KEY, gfid_format(&lineage->secret, text))
                ?: dict_set_uint(handshake, GENERATION_KEY, lineage->generation);
 }

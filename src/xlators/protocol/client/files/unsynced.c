@@ -58,18 +58,12 @@ void unsynced_transfer(struct handover *state, struct xlator *xl, struct inode *
         handover_fail(state, -EAGAIN, "it is busy: a sync does not end");
     HANDOVER(state, unsynced->since);
     HANDOVER(state, unsynced->due_ns);
-    if (state->version < 5) { /* 0.8 wrote two fields that say nothing */
-        handover_number(state, 0);
-        handover_number(state, true);
-    }
 }
 
 void unsynced_transfer_fd(struct handover *state, struct fd *fd, struct remote_fd *rfd)
 {
     const uint32_t count = fd->inode->losses.count;
     const bool has_written_before = handover_number(state, rfd->losses_before != count);
-    if (state->version < 5)
-        handover_number(state, 0); /* and a third */
     if (state->is_loading)
         rfd->losses_before = count - has_written_before;
 }

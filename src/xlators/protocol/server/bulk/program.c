@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The bulk program. A client's connection may use only the ticket with which it has joined.
  * Another brick's may push for any ticket that it has been given, and do nothing else. */
-#include "fop/previous_release.h"
 #include "xlators/protocol/server/auth.h"
 #include "xlators/protocol/server/session.h"
 
@@ -62,7 +61,7 @@ static void serve_join(struct rpc_request *req)
                              : bulk_inbox_join(&bulk_of(req)->store, &join.ticket, req->conn);
     if (ret == 0)
         rpc_conn_dedicate(req, role);
-    reply(req, ret ?: PREVIOUS_JOIN_RESULT, NULL);
+    reply(req, ret, NULL);
 }
 
 static void serve_push(struct rpc_request *req)

@@ -2,7 +2,6 @@
 #include "xlators/protocol/server/leases/cache_holders.h"
 
 #include "core/guards.h"
-#include "fop/previous_release.h"
 #include "graph/bypass.h"
 #include "xlators/protocol/server/leases/cache_identity.h"
 #include "xlators/protocol/server/session.h"
@@ -98,7 +97,7 @@ static uint32_t flags_of(const struct session *session)
             flags = (flags | CACHE_SQUASHES) &
                     ~(uint32_t)(CACHE_KEEPS_CALLERS | CACHE_MAPS_CALLERS);
         if (xl->child_count != 1)
-            return strcmp(xl->type->name, "storage/posix") == 0 ? flags | PREVIOUS_CACHE_FLAGS : 0;
+            return strcmp(xl->type->name, "storage/posix") == 0 ? flags : 0;
     }
 }
 

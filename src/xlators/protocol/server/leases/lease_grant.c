@@ -116,16 +116,13 @@ static gfid_t session_id(const struct session *session)
                                                                                       : gfid_null;
 }
 
-/* A client of release 0.8 would not check. */
 static int table_lend(const struct holder *holder, struct xlator *checker,
-                      const struct lease_entry *lease, const struct lease_message *request,
-                      int *ret_table)
+                      const struct lease_entry *lease, int *ret_table)
 {
     if (!checker || lease->rights != BYPASS_READ)
         return 0;
-    const int ret = checker->type->lease_ops->lend_sums(checker, lease->inode,
-                                                        must_confine(holder, lease), ret_table);
-    return ret ?: *ret_table >= 0 && request->token != LEASE_TOKEN_CHECKS ? -EPERM : 0;
+    return checker->type->lease_ops->lend_sums(checker, lease->inode, must_confine(holder, lease),
+                                               ret_table);
 }
 
 /* Returns the descriptor and completes the grant. */
@@ -152,7 +149,7 @@ static int lend(struct holder *holder, const struct session *session, struct fd 
     bypass_allowed(session->export_, fd->inode, &leaf);
     const struct lease_ops *ops = leaf->type->lease_ops;
     if (!lease.rights || !ops || !ops->lend ||
-        table_lend(holder, checker, &lease, request, ret_table) < 0)
+        table_lend(holder, checker, &lease, ret_table) < 0)
         return -EPERM;
     AUTO_FD lent = ops->lend(leaf, fd, &lease, must_confine(holder, &lease), &grant->times);
     if (lent < 0)

@@ -237,7 +237,7 @@ static int job_poll_locked(struct du_job *du, const json_t *request, json_t *ans
     const struct du_counts *counts = &du->counts;
 
     if (du->state < 0)
-        return du->state == -EOPNOTSUPP ? -EIO : du->state; /* that one means an earlier release */
+        return du->state;
     du->abandoned_ns = env_now_ns() + DU_ABANDONED_S * NS_PER_S;
     json_t *fields = json_pack("{s:I, s:I, s:I, s:I, s:I, s:i}", "entries",
                                (json_int_t)counts->entries, "skipped", (json_int_t)counts->skipped,
@@ -270,7 +270,7 @@ int du_ask(struct posix *posix, const json_t *request, json_t *answer)
 {
     const char *verb = text_of(request, "verb");
 
-    if (strcmp(verb, "start") == 0) /* release 0.8 ignores "list" and "uid" */
+    if (strcmp(verb, "start") == 0) /* glusterd of 0.9 demands "can-list" */
         return json_object_set_new(answer, "can-list", json_true()) < 0 ? -ENOMEM
                                                                         : job_start(posix, request);
     if (strcmp(verb, "state") == 0)
