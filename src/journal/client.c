@@ -17,10 +17,7 @@ enum {
     AWAIT_LIMIT_S = 7 * 86400,
 };
 
-/* A closed idle connection would look like an outage. */
-static const struct graph_override overrides[] = { { "*-client-*", "idle-timeout", "0" } };
-static const struct graph_config config = { .overrides = overrides,
-                                            .override_count = ARRAY_SIZE(overrides) };
+static const struct graph_config config = { 0 };
 
 static void volfile_changed(void *arg)
 {

@@ -145,28 +145,6 @@ def files_avoid_a_full_brick(test, pool, _volume, _mounts):
     mount.umount()
 
 
-def idle_connections_close_and_reopen(test, pool, _volume, _mounts):
-    def await_connections(count):
-        def has_count():
-            sockets = test.run(["ss", "-Htnp", "state", "established", "dport != :24007"]).text
-            return sockets.count(f"pid={mount.pid},") == count
-
-        test.await_true(has_count, f"{count} connections remain", 60)
-
-    volume = pool.create("idle", "2 x replica 3", {"cluster.self-heal-daemon": "off"})
-    mount = pool.mount("idle", args=FRESH)
-    path = filled(mount, "/d")
-    with open(path + "/file0", "r+b"):
-        pool[0].gluster("volume", "set", "idle", "network.idle-timeout", "1")
-        await_connections(3)
-    await_connections(0)
-    check_filled(test, filled(mount, "/e"), "operations connect again")
-    test.equal(sum(len(os.listdir(brick.dir + "/e")) for brick in volume.bricks), 3 * len(NAMES),
-               "no replica is left out")
-    mount.umount()
-    pool[0].gluster("volume", "stop", "idle")
-
-
 def stopped_brick_affects_only_its_files(test, pool, volume, mounts):
     filled(mounts[0], "/down")
     brick = volume.bricks[2]
@@ -203,8 +181,7 @@ def story(test):
     mounts = [pool.mount("v", args=FRESH) for _ in range(2)]
     for case in (lookups_ask_one_brick, racing_clients_leave_one_tree, replaced_name_never_vanishes,
                  lookups_repair_damage, replicas_may_disagree_about_a_layout,
-                 files_avoid_a_full_brick, idle_connections_close_and_reopen,
-                 stopped_brick_affects_only_its_files):
+                 files_avoid_a_full_brick, stopped_brick_affects_only_its_files):
         with test.step(case.__name__, 2 * tasks.LIMIT_S):
             case(test, pool, volume, mounts)
 

@@ -7,7 +7,6 @@ import os
 import pathlib
 import subprocess
 import sys
-import time
 
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import clinic as clinics
@@ -71,8 +70,6 @@ def a_client_that_lacks_a_brick_is_protected(test, clinic):
                               bricks=clinic.pool.new_bricks(6))
     clinic.pool.cut(clinic.pool.client, [clinic.pool[2]])
     volume.bricks[2].kill()
-    if test.rounds == "soak":
-        time.sleep(40)  # with an idle timeout, the client would count as idle by now
     answers(clinic, NOT_NOW, "1 client has not connected")
     clinic.pool.reconnect()
     answers(clinic, YES, "without s1")

@@ -18,7 +18,6 @@ struct graph *survey_graph(bool is_settled)
 
     if (!program_exists(&own.program)) {
         program_find_bricks(&own.program);
-        program_override(&own.program, "*-client-*", "idle-timeout", "0");
         program_start(&own.program);
         sleep_ms(100);
     }

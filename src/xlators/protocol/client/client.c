@@ -27,7 +27,6 @@
 #include "xlators/protocol/client/calls/names.h"
 #include "xlators/protocol/client/connect.h"
 #include "xlators/protocol/client/connection/epoch.h"
-#include "xlators/protocol/client/connection/idle.h"
 #include "xlators/protocol/client/connection/lineage.h"
 #include "xlators/protocol/client/connection/pause.h"
 #include "xlators/protocol/client/connection/rdma.h"
@@ -344,7 +343,6 @@ static int client_reconfigure(struct xlator *xl, const struct option_set *set)
     hold_begin(&remote->mutex);
     if (remote->patience_ns)
         remote_patience_set_locked(remote);
-    fcond_wake_all(&remote->changed); /* idle-timeout */
     old = remote->target;
     remote->target = target;
     bool moves = !same_place(&old, &target);
@@ -515,9 +513,6 @@ static const struct option client_options[] = {
                 .help = "Do not send O_DIRECT, so that the brick may cache (remote-dio)."),
     OPTION_BOOL(struct remote, send_gids, "send-gids", .fallback = "on", .flags = OPTION_LIVE,
                 .help = "Send the caller's groups; off: the brick looks them up."),
-    OPTION_INT(struct remote, idle_timeout_s, "idle-timeout", .fallback = "0", .max = 86400,
-               .flags = OPTION_LIVE,
-               .help = "Close the connection after so many seconds without use. 0: never."),
     OPTION_STR(struct remote, bulk.mode_name, "bulk-connection", .fallback = "auto",
                .values = bulk_modes, .flags = OPTION_BY_HOOK,
                .help = "Large payloads take a second connection. auto: while the link is full."),
@@ -613,7 +608,6 @@ const struct xlator_type xlator_protocol_client = {
     .release = client_release,
     .forget = client_forget,
     .dump = client_dump,
-    .wake = idle_wake,
     .push_ticket = remote_push_ticket,
     .push = remote_push,
     .bypass = bypass_always,
@@ -621,5 +615,5 @@ const struct xlator_type xlator_protocol_client = {
     .refuses = remote_refuses,
     .renew = remote_renew,
     .fops = { .lk = lock_table_lk, .flush = lock_table_flush },
-    .any = idle_any,
+    .any = remote_enter,
 };

@@ -38,7 +38,6 @@
 #include "xlators/protocol/client/calls/bulk.h"
 #include "xlators/protocol/client/calls/expiry.h"
 #include "xlators/protocol/client/connection/epoch.h"
-#include "xlators/protocol/client/connection/idle.h"
 #include "xlators/protocol/client/connection/lineage.h"
 #include "xlators/protocol/client/connection/link.h"
 #include "xlators/protocol/client/connection/pause.h"
@@ -311,7 +310,7 @@ static void stop_serving_locked(struct remote *remote)
 {
     if (remote->generation) {
         remote->generation = 0;
-        remote_lineage_count_locked(remote, remote->is_idle);
+        remote_lineage_count_locked(remote, false);
         remote->left_ns = env_now_ns();
         remote->silent_ns = rpc_client_silent_since(remote->rpc);
         remote_patience_set_locked(remote);
@@ -582,7 +581,7 @@ static void serve(struct remote *remote, uint32_t generation)
         } else if (remote_key_is_pending_locked(remote)) {
             remote_key_watch_locked(remote);
         } else {
-            ret = idle_watch_locked(remote);
+            fcond_wait(&remote->changed, &remote->mutex, "brick");
         }
     }
     remote_unhold(remote);
@@ -664,11 +663,8 @@ static uint64_t live(struct remote *remote, unsigned *failures)
     uint64_t begin_ns = env_now_ns();
     uint32_t generation = 0;
     int ret = attempt(remote, &generation);
-    idle_end(remote);
     if (ret == 0) {
         serve(remote, generation);
-        if (idle_sleep(remote))
-            return 0;
         if (!is_stopping(remote)) {
             guards_count(GUARD_BRICK_DISCONNECTED);
             log_warn(remote->xl, 0, "disconnected from %s: reconnecting",
@@ -714,7 +710,6 @@ void remote_disconnected(struct rpc_client *rpc)
 struct xlator_link remote_link(struct xlator *xl)
 {
     const struct remote *remote = xl->state;
-    bool was_idle = remote->is_idle; /* read twice, so that no transition looks like a failure */
     struct visit visit = remote_visit(remote);
     return (struct xlator_link){ .connection = visit.generation, .boot = visit.boot,
                                  .boot_digest = remote->boot_digest,
@@ -725,7 +720,6 @@ struct xlator_link remote_link(struct xlator *xl)
                                  .limits_reads = remote->bulk.reads.full_bytes > 0,
                                  .awaits_room = remote->awaits_room_until_ns &&
                                                 env_now_ns() < remote->awaits_room_until_ns,
-                                 .is_idle = was_idle || remote->is_idle,
                                  .is_in_grace = cache_is_in_grace(remote->cache) };
 }
 

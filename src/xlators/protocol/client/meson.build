@@ -26,7 +26,6 @@ xlator_sources += files(
     'connect.c',
     'connection/epoch.c',
     'connection/exchange.c',
-    'connection/idle.c',
     'connection/lineage.c',
     'connection/link.c',
     'connection/pause.c',

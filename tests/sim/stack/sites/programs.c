@@ -66,7 +66,6 @@ int __wrap_volume_client_open(struct volume_client *client, char error[CLIENT_ER
     site_clients = one;
     one->program.copies_volume = client->copies_volume;
     snprintf(one->program.volfile_id, PROGRAM_ID_SIZE, "%s", client->volume);
-    program_override(&one->program, "*-client-*", "idle-timeout", "0");
     program_start(&one->program);
     client->graph = program_await(&one->program);
     snprintf(error, CLIENT_ERROR_SIZE, "cannot use volume %s", client->volume);

@@ -3,7 +3,6 @@
 
 #include "fop/pause_wire.h"
 #include "graph/gate.h"
-#include "xlators/protocol/client/connection/idle.h"
 
 #define PAUSE_MAX_NS (25 * NS_PER_S) /* guests give up a disk request after 30 s */
 #define REFRESH_NS (2 * NS_PER_S)
@@ -97,7 +96,6 @@ static void pause_run(void *arg)
             (void)pause_confirm(remote, id); /* otherwise the brick gives up */
         else if (must_reconnect(remote))
             reconnect(remote);
-        idle_wake(remote->xl, false);
         if (env_now_ns() >= refresh_ns && graph->topology.refresh) { /* its server may be gone */
             graph->topology.refresh(graph->topology.refresh_arg);
             refresh_ns = env_now_ns() + REFRESH_NS;

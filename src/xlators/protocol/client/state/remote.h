@@ -52,7 +52,6 @@ struct remote {
     int64_t event_threads, first_epoch, restored_epoch, departed_s, renewed_epoch;
     int64_t same_bricks_epoch;
     bool is_moving;
-    _Atomic int64_t idle_timeout_s;
     uint64_t frame_timeout_ns, ping_timeout_ns, transport_timeout_ns;
     _Atomic bool filter_o_direct, send_gids, strict_locks;
     _Atomic bool prefers_rdma;
@@ -72,11 +71,9 @@ struct remote {
         _Atomic bool is_same_host;        /* connected by a unix socket, with a lease channel */
         _Atomic bool is_rdma;
         _Atomic bool is_watched_closely;
-        _Atomic bool is_idle, was_used;   /* idle.h */
         _Atomic uint64_t awaits_room_until_ns;
         _Atomic uint64_t boot_digest;     /* of boot_id and mount_id */
         uint64_t boot_end_ns[BOOTS_KNOWN]; /* when we last saw the host in boot n % BOOTS_KNOWN */
-        _Atomic int64_t holds;            /* calls, internal locks and leases that keep it open */
         char *identity;                   /* process-uuid up to RECON_NO */
         gfid_t session;                   /* by which a brick knows us again, for our whole life */
 
