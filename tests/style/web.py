@@ -32,13 +32,13 @@ def node_problems():
 
 
 def text_problems():
-    embedded = (WEB.parent / "meson.build").read_text()
+    embedded = (WEB.parent / "assets.c").read_text()
     for name in names("*.js", "*.html", "*.css", "*.svg"):
         text = (WEB / name).read_text()
         if TAG not in text[:100]:
             yield f"{name}: no licence tag"
         if f"web/{name}" not in embedded:
-            yield f"{name}: not listed in the console's meson.build"
+            yield f"{name}: not embedded by the console's assets.c"
         for found in FORBIDDEN.finditer(text):
             yield f"{name}: uses {found[0]}"
 

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "mgmt/features/console/console_assets.h"
+#include "mgmt/features/console/assets.h"
 #include "mgmt/features/console/heal_files.h"
 #include "mgmt/features/events/events.h"
 #include "mgmt/features/events/journal.h"
@@ -168,10 +168,10 @@ struct http_reply site_serve(const struct http_request *request, void *arg)
     for (unsigned i = 0; i < ARRAY_SIZE(routes); i++)
         if (strcmp(routes[i].path, path) == 0)
             return route_serve(arg, &routes[i], request);
-    for (unsigned i = 0; i < ARRAY_SIZE(assets); i++)
-        if (strcmp(assets[i].path, path) == 0)
-            return (struct http_reply){ 200, assets[i].type, assets[i].body, assets[i].bytes,
-                                        false };
+    const struct asset *asset = asset_find(path);
+    if (asset)
+        return (struct http_reply){ 200, asset->type, (const char *)asset->body, asset->bytes,
+                                    false };
     return http_text(404, "not found\n");
 }
 
