@@ -191,11 +191,12 @@ static int client_add(struct parser *parser, struct nfs_table_entry entry, char 
 
     if (*word == '(')
         return refuse(parser, "no client before", word);
-    entry.client = strsep(&word, "(");
+    char *client = strsep(&word, "(");
+    entry.client = client;
     char *options = strsep(&word, ")");
     if (options && (!word || *word))
         return refuse(parser, "malformed options of", entry.client);
-    char *mask = strchr(entry.client, '/');
+    char *mask = strchr(client, '/');
     if (mask && !strchr(entry.client, ':'))
         mask_shorten(mask + 1);
     if (mask && (!mask[1] || mask[1 + strspn(mask + 1, "0123456789")]))
