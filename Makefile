@@ -6,6 +6,13 @@ DESTDIR ?=
 REPO    ?= $(BUILD)/repo
 CHAOS_SECONDS ?= 3600
 
+# Debian's own GCC is too old, but it has clang 22, which the deps- targets then install.
+CC_IS_OLD = ! echo '__GNUC__ __clang_major__' | cc -E -P - 2>/dev/null | \
+    awk '{ is_new = $$1 + 0 >= 16 || $$2 + 0 >= 22 } END { exit !is_new }'
+ifeq ($(origin CC) $(shell [ -e /etc/debian_version ] && $(CC_IS_OLD) && echo old),default old)
+export CC = clang-22
+endif
+
 .PHONY: all build docs deb repo rpm demo demo-cluster quick check release release-summary queue \
     queue-summary soak chaos bench bench-quick bench-ceiling applications scale install clean
 

@@ -4,6 +4,11 @@
 # Mortar needs exactly libraft 0.22.1. Where the distribution lacks it, link it in from Source1.
 %bcond_with bundled_raft
 
+# This also selects the distribution's flags for that compiler.
+%if 0%(gcc -dumpversion 2>/dev/null | cut -d. -f1) < 16
+%global toolchain clang
+%endif
+
 # Fibers switch stacks, which is not tested with link-time optimization.
 %global _lto_cflags %{nil}
 # Modules that are loaded by path provide no library.

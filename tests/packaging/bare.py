@@ -19,10 +19,8 @@ RELEASE = "bookworm"
 FETCHED = "/var/cache/apt/archives"         # packages that this host has need not be fetched again
 DEMO_S_MAX = 180
 FUSE = os.makedev(10, 229)
-INSTALL_COMPILER = """read -r _ mirror release _ </etc/apt/sources.list
-echo "deb $mirror-security $release-security main" >>/etc/apt/sources.list
-apt-get update -q
-DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends clang-22"""
+ADD_UPDATES = """read -r _ mirror release _ </etc/apt/sources.list
+echo "deb $mirror-security $release-security main" >>/etc/apt/sources.list"""
 
 
 def keep_network():
@@ -56,13 +54,13 @@ class System:
         self.mount("-t", "sysfs", "sysfs", self.root + "/sys")
         os.mknod(self.root + "/dev/fuse", stat.S_IFCHR | 0o600, FUSE)
 
-    def install_compiler(self):
-        """Debian's own GCC is too old."""
-        self.run(["sh", "-ec", INSTALL_COMPILER], 900, self.outside)
+    def add_updates(self):
+        """As Debian's installer does. They have clang 22."""
+        self.run(["sh", "-ec", ADD_UPDATES], 60)
 
     def run(self, argv, limit, outside=()):
         return self.test.run([*outside, "env", "-i", "LC_ALL=C", "PATH=/usr/sbin:/usr/bin:/sbin:/bin",
-                              "CC=clang-22", "chroot", self.root, *argv], limit).text
+                              "chroot", self.root, *argv], limit).text
 
     def make(self, target, limit, outside=()):
         return self.run(["make", "-C", "/mortar", target], limit, outside)
@@ -86,7 +84,7 @@ def story(test):
     system = System(test)
     with test.step("a bare system", limit=1000):
         system.install()
-        system.install_compiler()
+        system.add_updates()
         test.run(["rsync", "-a", "--exclude=/build*", "--exclude=/.git", ROOT + "/",
                   system.root + "/mortar/"])
     with test.step("make deps-demo deps-deb", limit=1500):

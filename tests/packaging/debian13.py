@@ -13,8 +13,6 @@ LIMIT_S = 1800
 # The lists at the top of install-packages, without what it does with them.
 RESOLVE = """eval "$(sed -n '/^build=/,/^guest=/p' scripts/install-packages)"
 apt-get install --simulate --no-install-recommends $build $deb $demo $check $soak $guest"""
-BUILD = """meson setup build --prefix=/usr -Doptimization=0 -Ddebug=false -Dtests=false
-make deb"""
 INSTALL = """printf '#!/bin/sh\\nexit 101\\n' >/usr/sbin/policy-rc.d; chmod +x /usr/sbin/policy-rc.d
 export DEBIAN_FRONTEND=noninteractive
 apt-get install -y --no-install-recommends glusterfs-server attr procps lintian
@@ -57,14 +55,14 @@ def story(test):
     system = bare.System(test)
     with test.step("a bare system", limit=LIMIT_S):
         system.install("trixie")
-        system.install_compiler()
+        system.add_updates()
         test.run(["rsync", "-a", "--exclude=/build*", "--exclude=/.git", bare.ROOT + "/",
                   system.root + "/mortar/"])
         shell("make deps-deb", system.outside)
     with test.step("the packages that the tests need exist", limit=LIMIT_S):
         shell(RESOLVE)
     with test.step("build, install and use", limit=2 * LIMIT_S):
-        shell(BUILD)
+        shell("make deb")
         shell(INSTALL, system.outside)
         results = [line for line in shell(USE).splitlines() if line.startswith("result: ")]
         test.equal(results, ["result: read-only", "result: 1048576"], "the volume works")

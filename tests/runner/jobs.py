@@ -16,10 +16,6 @@ COMPILER_MIB = 512
 INSTRUMENTED = ["-Dwerror=false", "-Db_lundef=false", "-Ddebug=false", "-Dc_args=-g1"]
 # gold links these large programs in a third of the time.
 QUICK_LINKER = {"CC_LD": "gold"} if shutil.which("ld.gold") else {}
-# meson finds ccache by itself, unless CC is set. With the build directory left out of its hashes,
-# all checkouts share their objects; debugging information may then name another checkout.
-SHARED_OBJECTS = {"CCACHE_NOHASHDIR": "1"}
-CLANG = "ccache clang-22" if shutil.which("ccache") else "clang-22"
 # name: (meson's options, the environment of the build and of its tests)
 BUILDS = {
     "": ([], {}),
@@ -29,12 +25,21 @@ BUILDS = {
     "tsan": ([*INSTRUMENTED, "-Db_sanitize=thread", "-Doptimization=g"],
              {"TSAN_OPTIONS": "halt_on_error=1:abort_on_error=1:history_size=4"}),
     "fuzz": ([*INSTRUMENTED, "-Db_sanitize=address,undefined", "-Dfuzz=true"],
-             {"CC": CLANG}),
+             {"CC": "clang-22"}),
 }
 
 
 def build_dir(base, build):
     return os.path.abspath(base) + ("-" + build if build else "")
+
+
+def with_ccache(env):
+    """With the build directory left out of its hashes, all checkouts share their objects; debugging
+    information may then name another checkout. meson finds ccache by itself unless CC is set."""
+    compiler = env.get("CC") or os.environ.get("CC")
+    if compiler and "ccache" not in compiler and shutil.which("ccache"):
+        env = {**env, "CC": "ccache " + compiler}
+    return {**env, "CCACHE_NOHASHDIR": "1"}
 
 
 def ninja_words(ninja, target):
@@ -61,7 +66,7 @@ def build_job(base, build, parts, after):
         setup = shlex.join(["meson", "setup", folder, "--prefix=/usr", *options])
         command = f"{setup} && {command}"
     return Job(("build " + build).strip(), ["sh", "-c", command], 1, cores, LONG_LIMIT_S,
-               {**SHARED_OBJECTS, **env}, after, is_build=True, memory=cores * COMPILER_MIB)
+               with_ccache(env), after, is_build=True, memory=cores * COMPILER_MIB)
 
 
 def test_job(base, level, seed, part, after):
