@@ -13,6 +13,7 @@ import signal
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import hardened
 import harness
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -267,6 +268,8 @@ def story(test):
         install_build(test, system)
         judge_take_over(test, system)
         judge_dependencies(test, system)
+        shipped = system.run("dpkg-query", "--listfiles", *OURS, *LIBRARY).splitlines()
+        hardened.check(test, [system.root + path for path in shipped])
     with test.step("GlusterFS's packages are purged", limit=900):
         judge_purge(test, system)
     with test.step("a new volume", limit=900):
