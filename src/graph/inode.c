@@ -423,7 +423,8 @@ struct dict *gfid_request_for_creation(void)
 
 /* --- open files ------------------------------------------------------------------------------ */
 struct opener {
-    uint32_t uid, gid, group_count, groups[];
+    uint32_t uid, gid, group_count;
+    uint32_t groups[] counted_by(group_count);
 };
 
 struct whole_fd {

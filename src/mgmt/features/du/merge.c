@@ -32,7 +32,7 @@ struct du_merge {
     bool counts_only_files;
     char path[PATH_MAX];
     struct level levels[DU_DEPTH_MAX];
-    struct stream streams[];
+    struct stream streams[] counted_by(stream_count);
 };
 
 #define for_each_stream(stream, merge)                                                             \

@@ -19,7 +19,7 @@ enum {
 
 struct block_copy {
     uint64_t length;
-    char data[];
+    char data[] counted_by(length);
 };
 
 static _Atomic uint64_t held_bytes;
