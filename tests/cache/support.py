@@ -117,9 +117,14 @@ class Volume:
         return self.server.gluster("volume", "set", self.name, key, value)
 
 
+def dumped(mount, key):
+    """Each value that the mount's statedump has for the key."""
+    return [int(value) for value in re.findall(rf"^{key}=(\d+)$", mount.statedump(), re.M)]
+
+
 def counter(mount, key):
     """The sum of a statedump value over the mount's connections."""
-    return sum(map(int, re.findall(rf"^{key}=(\d+)$", mount.statedump(), re.M)))
+    return sum(dumped(mount, key))
 
 
 def main(cases, description, leases=False):

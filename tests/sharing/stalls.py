@@ -55,8 +55,9 @@ def case_of(step):
         (mounts[0].path / "shared").mkdir()
         errors = workers.together([(step, mount.path) for mount in mounts * 2], test.number(4, 30))
         test.equal(errors, [set()] * 4, "errors")
-        stalls = [workers.counter(mount, "name_stalls") for mount in mounts]
-        test.check(max(stalls) <= 1, f"each mount has waited at most once: {stalls}")
+        stalls = [workers.dumped(mount, "name_stalls") for mount in mounts]
+        test.check(all(counts in ([0], [1]) for counts in stalls),
+                   f"each mount has waited at most once: {stalls}")
     case.__name__ = step.__name__
     return case
 

@@ -10,7 +10,7 @@ import time
 sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cache"))
 import support
 
-counter, main = support.counter, support.main
+counter, dumped, main = support.counter, support.dumped, support.main
 
 
 def repeat(step, directory, number, seconds, results):
