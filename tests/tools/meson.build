@@ -31,3 +31,9 @@ executable('growing-mapping', 'growing_mapping.c')
 # For tests/lib/disk_latency.py.
 executable('slow-disk', 'slow_disk.c', dependencies: threads,
     override_options: ['b_sanitize=none'])
+
+# For tests/costs/guest_io.py.
+executable('guest-io', 'guest_io.c', api_headers, include_directories: src, link_with: gfapi_lib,
+    dependencies: libacl)
+shared_module('under-valgrind', 'under_valgrind.c', name_prefix: '',
+    override_options: ['b_sanitize=none'])
