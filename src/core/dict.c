@@ -1,30 +1,25 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A table of pointers in insertion order, searched by a hash of the key first: dicts of the
  * protocol hold a handful of pairs. Larger ones have their places sorted by hash and key, too: no
- * choice of keys makes them slow, as it would a hash table. One allocation a pair, key and value
- * together. Its maker changes a dict, before others share it. */
+ * choice of keys makes them slow, as it would a hash table. The first small pairs are inside
+ * the dict, and each further one has an allocation. Its maker changes a dict, before others share it. */
 #include "core/dict.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { SLOTS_INLINE = 12 };
-
-struct pair {
-    uint32_t hash;
-    uint32_t key_bytes;      /* with the NUL */
-    struct dict_value value; /* data points behind the key */
-    char key[];
-};
+enum { SLOTS_INLINE = 8, ROOM_BYTES = 160 };
 
 struct dict {
+    struct dict_head head;
     _Atomic uint32_t refs;
-    uint32_t count, capacity;
-    uint32_t bytes; /* of keys and values */
-    struct pair **pairs;
-    uint16_t *sorted; /* places in pairs; NULL while these are inline */
-    struct pair *inline_pairs[SLOTS_INLINE];
+    uint32_t capacity;
+    uint32_t bytes;     /* of keys and values */
+    uint32_t room_used; /* it never falls */
+    uint16_t *sorted;   /* places in pairs; NULL while these are inline */
+    struct dict_pair *inline_pairs[SLOTS_INLINE];
+    alignas(struct dict_pair) char room[ROOM_BYTES];
 };
 static_assert(DICT_PAIRS_MAX <= UINT16_MAX, "places in sorted");
 
@@ -35,10 +30,9 @@ struct dict *dict_new(void)
     if (!dict)
         return NULL;
     dict->refs = 1;
-    dict->count = 0;
-    dict->bytes = 0;
+    dict->head = (struct dict_head){ .pairs = dict->inline_pairs };
+    dict->bytes = dict->room_used = 0;
     dict->capacity = SLOTS_INLINE;
-    dict->pairs = dict->inline_pairs;
     dict->sorted = NULL;
     return dict;
 }
@@ -50,21 +44,23 @@ struct dict *dict_ref(struct dict *dict)
     return dict;
 }
 
+static void pair_free(const struct dict *dict, struct dict_pair *pair)
+{
+    if ((uintptr_t)pair - (uintptr_t)dict->room >= ROOM_BYTES)
+        free(pair);
+}
+
 void dict_unref(struct dict *dict)
 {
     if (!dict || __atomic_sub_fetch((uint32_t *)&dict->refs, 1, __ATOMIC_ACQ_REL) > 0)
         return;
-    for (uint32_t i = 0; i < dict->count; i++)
-        free(dict->pairs[i]);
-    if (dict->pairs != dict->inline_pairs)
-        free(dict->pairs);
-    free(dict->sorted);
+    for (uint32_t i = 0; i < dict->head.count; i++)
+        pair_free(dict, dict->head.pairs[i]);
+    if (dict->head.pairs != dict->inline_pairs) {
+        free(dict->head.pairs);
+        free(dict->sorted);
+    }
     free(dict);
-}
-
-uint32_t dict_count(const struct dict *dict)
-{
-    return dict ? dict->count : 0;
 }
 
 static bool is_number(enum dict_type type)
@@ -72,22 +68,12 @@ static bool is_number(enum dict_type type)
     return type == DICT_INT || type == DICT_UINT || type == DICT_DOUBLE;
 }
 
-/* Keys of one length mostly differ at their end, and a collision only costs a comparison. */
-static uint32_t key_hash(const char *key, size_t bytes)
+static int compare(const struct dict_pair *pair, const char *key, size_t key_bytes, uint32_t hash)
 {
-    uint64_t tail = (uint8_t)key[0];
-
-    if (bytes >= sizeof(tail))
-        memcpy(&tail, key + bytes - sizeof(tail), sizeof(tail));
-    return (uint32_t)(tail * 0x9e3779b97f4a7c15ULL >> 32);
-}
-
-static int compare(const struct pair *pair, const char *key, size_t key_bytes, uint32_t hash)
-{
-    if (pair->hash != hash)
-        return pair->hash < hash ? -1 : 1;
-    if (pair->key_bytes != key_bytes)
-        return pair->key_bytes < key_bytes ? -1 : 1;
+    if (pair->id.hash != hash)
+        return pair->id.hash < hash ? -1 : 1;
+    if (pair->id.bytes != key_bytes)
+        return pair->id.bytes < key_bytes ? -1 : 1;
     return memcmp(pair->key, key, key_bytes);
 }
 
@@ -99,7 +85,7 @@ static uint32_t rank_of(const struct dict *dict, uint32_t count, const char *key
 
     while (low < high) {
         uint32_t middle = (low + high) / 2;
-        if (compare(dict->pairs[dict->sorted[middle]], key, key_bytes, hash) < 0)
+        if (compare(dict->head.pairs[dict->sorted[middle]], key, key_bytes, hash) < 0)
             low = middle + 1;
         else
             high = middle;
@@ -110,8 +96,8 @@ static uint32_t rank_of(const struct dict *dict, uint32_t count, const char *key
 /* Of the pair at index, when all before it are sorted. */
 static void sort_in(struct dict *dict, uint32_t index)
 {
-    const struct pair *pair = dict->pairs[index];
-    uint32_t rank = rank_of(dict, index, pair->key, pair->key_bytes, pair->hash);
+    const struct dict_pair *pair = dict->head.pairs[index];
+    uint32_t rank = rank_of(dict, index, pair->key, pair->id.bytes, pair->id.hash);
 
     memmove(&dict->sorted[rank + 1], &dict->sorted[rank], (index - rank) * sizeof(*dict->sorted));
     dict->sorted[rank] = (uint16_t)index;
@@ -122,7 +108,7 @@ static void sort_out(struct dict *dict, uint32_t index)
 {
     uint32_t kept = 0;
 
-    for (uint32_t i = 0; i < dict->count; i++)
+    for (uint32_t i = 0; i < dict->head.count; i++)
         if (dict->sorted[i] != index)
             dict->sorted[kept++] = (uint16_t)(dict->sorted[i] - (dict->sorted[i] > index));
 }
@@ -131,57 +117,69 @@ static void sort_out(struct dict *dict, uint32_t index)
 static uint32_t find(const struct dict *dict, const char *key, size_t key_bytes, uint32_t hash)
 {
     if (dict->sorted) {
-        uint32_t rank = rank_of(dict, dict->count, key, key_bytes, hash);
-        bool is_there = rank < dict->count && compare(dict->pairs[dict->sorted[rank]], key,
+        uint32_t rank = rank_of(dict, dict->head.count, key, key_bytes, hash);
+        bool is_there = rank < dict->head.count && compare(dict->head.pairs[dict->sorted[rank]], key,
                                                       key_bytes, hash) == 0;
-        return is_there ? dict->sorted[rank] : dict->count;
+        return is_there ? dict->sorted[rank] : dict->head.count;
     }
-    for (uint32_t i = 0; i < dict->count; i++) {
-        const struct pair *pair = dict->pairs[i];
-        if (pair->hash == hash && pair->key_bytes == key_bytes &&
+    for (uint32_t i = 0; i < dict->head.count; i++) {
+        const struct dict_pair *pair = dict->head.pairs[i];
+        if (pair->id.hash == hash && pair->id.bytes == key_bytes &&
             memcmp(pair->key, key, key_bytes) == 0)
             return i;
     }
-    return dict->count;
+    return dict->head.count;
 }
 
-static uint32_t pair_bytes(const struct pair *pair)
+static uint32_t pair_bytes(const struct dict_pair *pair)
 {
-    return pair->key_bytes + pair->value.bytes;
+    return pair->id.bytes + pair->value.bytes;
 }
 
 static int grow(struct dict *dict)
 {
-    if (dict->count < dict->capacity)
+    if (dict->head.count < dict->capacity)
         return 0;
     uint32_t capacity = dict->capacity * 2;
-    bool was_inline = dict->pairs == dict->inline_pairs;
-    struct pair **pairs = realloc(was_inline ? NULL : dict->pairs, capacity * sizeof(*pairs));
+    bool was_inline = dict->head.pairs == dict->inline_pairs;
+    struct dict_pair **pairs = realloc(was_inline ? NULL : dict->head.pairs, capacity * sizeof(*pairs));
     if (!pairs)
         return -ENOMEM;
     if (was_inline)
         memcpy(pairs, dict->inline_pairs, sizeof(dict->inline_pairs));
-    dict->pairs = pairs;
+    dict->head.pairs = pairs;
     uint16_t *sorted = realloc(dict->sorted, capacity * sizeof(*sorted));
     if (!sorted)
         return -ENOMEM;
     bool was_sorted = dict->sorted;
     dict->sorted = sorted;
-    for (uint32_t i = 0; i < dict->count && !was_sorted; i++)
+    for (uint32_t i = 0; i < dict->head.count && !was_sorted; i++)
         sort_in(dict, i);
     dict->capacity = capacity;
     return 0;
 }
 
-static struct pair *pair_new(const char *key, size_t key_bytes, uint32_t hash, enum dict_type type,
-                             const void *data, uint32_t bytes)
+static struct dict_pair *pair_alloc(struct dict *dict, size_t bytes)
 {
-    struct pair *pair = malloc(sizeof(*pair) + key_bytes + (size_t)bytes + 1);
+    const size_t used = dict->room_used, unit = alignof(struct dict_pair);
+
+    if (bytes > ROOM_BYTES - used)
+        return malloc(bytes);
+    dict->room_used += (bytes + unit - 1) / unit * unit;
+    return (struct dict_pair *)(dict->room + used);
+}
+
+static struct dict_pair *pair_new(struct dict *dict, const char *key, size_t key_bytes,
+                                  uint32_t hash, enum dict_type type, const void *data,
+                                  uint32_t bytes)
+{
+    const size_t data_bytes = is_number(type) ? 0 : (size_t)bytes + 1;
+    struct dict_pair *pair = pair_alloc(dict, sizeof(*pair) + key_bytes + data_bytes);
 
     if (!pair)
         return NULL;
-    pair->hash = hash;
-    pair->key_bytes = (uint32_t)key_bytes;
+    pair->id.hash = hash;
+    pair->id.bytes = (uint32_t)key_bytes;
     pair->value = (struct dict_value){ .type = type, .bytes = bytes };
     memcpy(pair->key, key, key_bytes);
     if (is_number(type)) {
@@ -218,7 +216,8 @@ static uint32_t fixed_bytes(enum dict_type type)
 int dict_set(struct dict *dict, const char *key, enum dict_type type, const void *data,
              uint32_t bytes)
 {
-    size_t key_bytes = strlen(key) + 1;
+    const struct dict_key id = dict_key_of(key);
+    size_t key_bytes = id.bytes;
     if (key_bytes == 1 || type < DICT_STR_OLD || type > DICT_MDATA)
         return -EINVAL;
     if (fixed_bytes(type) != 0 && fixed_bytes(type) != bytes)
@@ -226,25 +225,27 @@ int dict_set(struct dict *dict, const char *key, enum dict_type type, const void
     if (key_bytes > DICT_KEY_BYTES_MAX || bytes > DICT_BYTES_MAX)
         return -E2BIG;
 
-    uint32_t hash = key_hash(key, key_bytes);
+    uint32_t hash = id.hash;
     uint32_t index = find(dict, key, key_bytes, hash);
-    struct pair *old = index < dict->count ? dict->pairs[index] : NULL;
+    struct dict_pair *old = index < dict->head.count ? dict->head.pairs[index] : NULL;
     uint32_t total = dict->bytes - (old ? pair_bytes(old) : 0) + (uint32_t)key_bytes + bytes;
-    if (total > DICT_BYTES_MAX || (!old && dict->count == DICT_PAIRS_MAX))
+    if (total > DICT_BYTES_MAX || (!old && dict->head.count == DICT_PAIRS_MAX))
         return -E2BIG;
     if (!old && grow(dict) < 0)
         return -ENOMEM;
-    struct pair *pair = pair_new(key, key_bytes, hash, type, data, bytes);
+    struct dict_pair *pair = pair_new(dict, key, key_bytes, hash, type, data, bytes);
     if (!pair)
         return -ENOMEM;
 
-    dict->pairs[index] = pair;
+    dict->head.pairs[index] = pair;
+    dict->head.key_bits |= dict_key_bit(id);
     dict->bytes = total;
     if (!old && dict->sorted)
         sort_in(dict, index);
     if (!old)
-        dict->count++;
-    free(old);
+        dict->head.count++;
+    else
+        pair_free(dict, old);
     return 0;
 }
 
@@ -291,39 +292,33 @@ struct dict *dict_copy(const struct dict *dict)
     return copy;
 }
 
-static struct pair *lookup(const struct dict *dict, const char *key)
-{
-    if (!dict || dict->count == 0)
-        return NULL;
-    size_t key_bytes = strlen(key) + 1;
-    uint32_t index = find(dict, key, key_bytes, key_hash(key, key_bytes));
-    return index < dict->count ? dict->pairs[index] : NULL;
-}
-
 void dict_remove(struct dict *dict, const char *key)
 {
-    struct pair *pair = lookup(dict, key);
-    if (!pair)
+    if (!dict)
+        return;
+    const struct dict_key id = dict_key_of(key);
+    uint32_t index = find(dict, key, id.bytes, id.hash);
+    if (index == dict->head.count)
         return;
 
-    uint32_t index = find(dict, key, pair->key_bytes, pair->hash);
+    struct dict_pair *pair = dict->head.pairs[index];
     if (dict->sorted)
         sort_out(dict, index);
-    dict->count--;
+    dict->head.count--;
     dict->bytes -= pair_bytes(pair);
-    memmove(&dict->pairs[index], &dict->pairs[index + 1],
-            (dict->count - index) * sizeof(*dict->pairs));
-    free(pair);
+    memmove(&dict->head.pairs[index], &dict->head.pairs[index + 1],
+            (dict->head.count - index) * sizeof(*dict->head.pairs));
+    pair_free(dict, pair);
 }
 
-const struct dict_value *dict_get(const struct dict *dict, const char *key)
+const struct dict_value *dict_find(const struct dict *dict, const char *key, struct dict_key id)
 {
-    struct pair *pair = lookup(dict, key);
+    uint32_t index = find(dict, key, id.bytes, id.hash);
 
-    return pair ? &pair->value : NULL;
+    return index < dict->head.count ? &dict->head.pairs[index]->value : NULL;
 }
 
-static const char *value_text(const struct dict_value *value)
+const char *dict_value_str(const struct dict_value *value)
 {
     if (value->type != DICT_STR && value->type != DICT_STR_OLD && value->type != DICT_PTR)
         return NULL;
@@ -331,17 +326,14 @@ static const char *value_text(const struct dict_value *value)
     return length + 1 >= value->bytes ? value->data : NULL;
 }
 
-int dict_get_int(const struct dict *dict, const char *key, int64_t *ret_value)
+int dict_value_int(const struct dict_value *value, int64_t *ret_value)
 {
-    const struct dict_value *value = dict_get(dict, key);
-    if (!value)
-        return -ENOENT;
     if (value->type == DICT_INT || value->type == DICT_UINT) {
         *ret_value = value->i64;
         return 0;
     }
 
-    const char *text = value_text(value);
+    const char *text = dict_value_str(value);
     if (!text || *text == '\0')
         return -EINVAL;
     char *end;
@@ -351,13 +343,6 @@ int dict_get_int(const struct dict *dict, const char *key, int64_t *ret_value)
         return -EINVAL;
     *ret_value = number;
     return 0;
-}
-
-const char *dict_get_str(const struct dict *dict, const char *key)
-{
-    const struct dict_value *value = dict_get(dict, key);
-
-    return value ? value_text(value) : NULL;
 }
 
 int dict_get_gfid(const struct dict *dict, const char *key, gfid_t *ret_gfid)
@@ -370,12 +355,4 @@ int dict_get_gfid(const struct dict *dict, const char *key, gfid_t *ret_gfid)
         return -EINVAL;
     memcpy(ret_gfid->bytes, value->data, 16);
     return 0;
-}
-
-const char *dict_at(const struct dict *dict, uint32_t index, const struct dict_value **ret_value)
-{
-    if (!dict || index >= dict->count)
-        return NULL;
-    *ret_value = &dict->pairs[index]->value;
-    return dict->pairs[index]->key;
 }

@@ -202,8 +202,7 @@ static void write_groups_and_owner(struct writer *w, const struct rpc_cred *cred
     uint32_t owner_bytes = cred->lk_owner_bytes ? cred->lk_owner_bytes : sizeof(pid);
     uint32_t groups = MIN(cred->group_count, room - owner_bytes);
     writer_u32(w, groups);
-    for (uint32_t i = 0; i < groups; i++)
-        writer_u32(w, cred->groups[i]);
+    writer_words(w, cred->groups, groups);
     writer_opaque(w, cred->lk_owner_bytes ? cred->lk_owner : pid, owner_bytes);
 }
 
@@ -216,19 +215,14 @@ static void write_cred(struct writer *w, const struct rpc_cred *cred)
 {
     size_t at = w->used;
     assert(cred->lk_owner_bytes <= RPC_LK_OWNER_MAX);
-    writer_u32(w, cred->flavor);
-    writer_u32(w, 0);
+    WRITER_WORDS(w, cred->flavor, 0);
     if (cred->flavor == RPC_AUTH_NONE)
         return;
     assert(cred->flavor == RPC_AUTH_V2 || cred->flavor == RPC_AUTH_V3); /* the two that we send */
-    writer_u32(w, (uint32_t)cred->pid);
-    writer_u32(w, cred->uid);
-    writer_u32(w, cred->gid);
-    if (cred->flavor == RPC_AUTH_V3) {
-        writer_u32(w, cred->flags);
-        writer_u32(w, cred->ctime_nsec);
-        writer_u64(w, cred->ctime_sec);
-    }
+    WRITER_WORDS(w, (uint32_t)cred->pid, cred->uid, cred->gid);
+    if (cred->flavor == RPC_AUTH_V3)
+        WRITER_WORDS(w, cred->flags, cred->ctime_nsec, (uint32_t)(cred->ctime_sec >> 32),
+                     (uint32_t)cred->ctime_sec);
     write_groups_and_owner(w, cred, cred->flavor == RPC_AUTH_V3 ? 91 : 95);
     writer_patch_u32(w, at + 4, (uint32_t)(w->used - at - 8));
 }
@@ -236,15 +230,9 @@ static void write_cred(struct writer *w, const struct rpc_cred *cred)
 void rpc_encode_call(struct writer *w, uint32_t xid, uint32_t program, uint32_t version,
                      uint32_t procedure, const struct rpc_cred *cred)
 {
-    writer_u32(w, xid);
-    writer_u32(w, MSG_CALL);
-    writer_u32(w, RPC_VERSION);
-    writer_u32(w, program);
-    writer_u32(w, version);
-    writer_u32(w, procedure);
+    WRITER_WORDS(w, xid, MSG_CALL, RPC_VERSION, program, version, procedure);
     write_cred(w, cred);
-    writer_u32(w, RPC_AUTH_NONE);
-    writer_u32(w, 0);
+    WRITER_WORDS(w, RPC_AUTH_NONE, 0);
 }
 
 void rpc_encode_reply(struct writer *w, uint32_t xid, enum rpc_accept accept)

@@ -136,12 +136,11 @@ static size_t value_bytes(const struct dict_value *value)
 
 static size_t pairs_bytes(const struct dict *dict)
 {
-    const struct dict_value *value;
-    const char *key;
+    const struct dict_pair *pair;
     size_t bytes = 0;
 
-    for (uint32_t i = 0; (key = dict_at(dict, i, &value)); i++)
-        bytes += 4 + padded(strlen(key) + 1) + 4 + value_bytes(value);
+    for (uint32_t i = 0; (pair = dict_pair_at(dict, i)); i++)
+        bytes += 4 + padded(pair->id.bytes) + 4 + value_bytes(&pair->value);
     return bytes;
 }
 
@@ -171,16 +170,13 @@ static void encode_value(struct writer *w, const struct dict_value *value)
 void dict_encode(struct writer *w, const struct dict *dict)
 {
     uint32_t count = dict_count(dict);
-    const struct dict_value *value;
-    const char *key;
+    const struct dict_pair *pair;
 
-    writer_u32(w, (uint32_t)pairs_bytes(dict));
-    writer_u32(w, dict ? count : UINT32_MAX);
-    writer_u32(w, count);
-    for (uint32_t i = 0; (key = dict_at(dict, i, &value)); i++) {
-        writer_opaque(w, key, (uint32_t)strlen(key) + 1);
-        writer_u32(w, value->type);
-        encode_value(w, value);
+    WRITER_WORDS(w, (uint32_t)pairs_bytes(dict), dict ? count : UINT32_MAX, count);
+    for (uint32_t i = 0; (pair = dict_pair_at(dict, i)); i++) {
+        writer_opaque(w, pair->key, pair->id.bytes);
+        writer_u32(w, pair->value.type);
+        encode_value(w, &pair->value);
     }
 }
 

@@ -24,9 +24,7 @@ void rdma_hello_encode(enum rdma_status status, uint8_t hello[ENV_RDMA_HELLO_BYT
 {
     struct writer w = writer_into(hello, ENV_RDMA_HELLO_BYTES);
 
-    writer_u32(&w, MAGIC);
-    writer_u32(&w, VERSION);
-    writer_u32(&w, status);
+    WRITER_WORDS(&w, MAGIC, VERSION, status);
 }
 
 enum rdma_status rdma_hello_decode(const uint8_t hello[ENV_RDMA_HELLO_BYTES])

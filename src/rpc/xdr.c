@@ -64,31 +64,23 @@ static bool writer_grow(struct writer *w, size_t needed)
     return true;
 }
 
-uint8_t *writer_room(struct writer *w, size_t count)
+bool writer_extend(struct writer *w, size_t count)
 {
     size_t needed;
-    if (w->failed)
-        return NULL;
-    if (ckd_add(&needed, w->used, count) || (needed > w->capacity && !writer_grow(w, needed))) {
-        w->failed = true;
-        return NULL;
-    }
-    uint8_t *room = w->data + w->used;
-    w->used = needed;
-    return room;
+    w->failed = w->failed || ckd_add(&needed, w->used, count) || !writer_grow(w, needed);
+    return !w->failed;
 }
 
 void writer_opaque(struct writer *w, const void *bytes, uint32_t count)
 {
-    uint32_t padding = -count & 3;
-    uint8_t *room;
-    writer_u32(w, count);
-    room = writer_room(w, (size_t)count + padding);
+    size_t padded = ((size_t)count + 3) & ~(size_t)3;
+    uint8_t *room = writer_room(w, 4 + padded);
     if (!room)
         return;
+    memset(room + padded, 0, 4); /* the last word has the padding */
+    memcpy(room, &(uint32_t){ __builtin_bswap32(count) }, 4);
     if (count)
-        memcpy(room, bytes, count);
-    memset(room + count, 0, padding);
+        memcpy(room + 4, bytes, count);
 }
 
 void writer_str(struct writer *w, const char *text)

@@ -93,8 +93,17 @@ static inline bool writer_ok(const struct writer *w)
     return !w->failed;
 }
 void writer_fini(struct writer *w) nowait;
+/* Raises the capacity for count more bytes, or fails the writer. */
+bool writer_extend(struct writer *w, size_t count) nowait;
 /* Room for count more bytes at the end, already counted as used; NULL when failed. */
-uint8_t *writer_room(struct writer *w, size_t count) nowait;
+static inline uint8_t *writer_room(struct writer *w, size_t count)
+{
+    if ((w->failed || count > w->capacity - w->used) && !writer_extend(w, count))
+        return NULL;
+    uint8_t *room = w->data + w->used;
+    w->used += count;
+    return room;
+}
 
 static inline void writer_u32(struct writer *w, uint32_t value)
 {
@@ -103,6 +112,15 @@ static inline void writer_u32(struct writer *w, uint32_t value)
     if (to)
         memcpy(to, &raw, 4);
 }
+static inline void writer_words(struct writer *w, const uint32_t *words, size_t count)
+{
+    uint8_t *to = writer_room(w, 4 * count);
+    for (size_t i = 0; to && i < count; i++)
+        memcpy(to + 4 * i, &(uint32_t){ __builtin_bswap32(words[i]) }, 4);
+}
+/* Several words for the price of one. */
+#define WRITER_WORDS(w, ...)                                                                       \
+    writer_words(w, (const uint32_t[]){ __VA_ARGS__ }, sizeof((uint32_t[]){ __VA_ARGS__ }) / 4)
 static inline void writer_u64(struct writer *w, uint64_t value)
 {
     uint64_t raw = __builtin_bswap64(value);

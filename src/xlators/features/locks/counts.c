@@ -79,22 +79,23 @@ static void reply_put(struct dict **xdata, const char *key, int64_t count)
 static void reply_counts(struct xlator *xl, struct inode *inode, const struct dict *request,
                          struct dict **xdata)
 {
-    const char *domain = dict_get_str(request, DOMAIN_COUNT_KEY), *key;
+    const char *domain = dict_get_str(request, DOMAIN_COUNT_KEY);
     const struct domains wanted = domains_from(dict_get_str(request, COUNTED_DOMAINS_KEY));
-    const struct dict_value *value;
+    const struct dict_pair *pair;
 
-    for (uint32_t i = 0; (key = dict_at(request, i, &value)) != NULL; i++) {
-        if (strcmp(key, INODELK_COUNT_KEY) == 0 || strcmp(key, DOMAIN_COUNT_KEY) == 0)
+    for (uint32_t i = 0; (pair = dict_pair_at(request, i)) != NULL; i++) {
+        const char *key = pair->key;
+        if (dict_pair_is(pair, INODELK_COUNT_KEY) || dict_pair_is(pair, DOMAIN_COUNT_KEY))
             reply_put(xdata, INODELK_COUNT_KEY,
                       count_locks(xl, inode, HELD_INODELK, domain ? domain_named(domain) : wanted));
-        else if (strcmp(key, "glusterfs.entrylk-count") == 0)
+        else if (dict_pair_is(pair, "glusterfs.entrylk-count"))
             reply_put(xdata, key, count_locks(xl, inode, HELD_ENTRYLK, wanted));
-        else if (strcmp(key, "glusterfs.posixlk-count") == 0)
+        else if (dict_pair_is(pair, "glusterfs.posixlk-count"))
             reply_put(xdata, key, count_locks(xl, inode, HELD_POSIX, domains_from(NULL)));
-        else if (strcmp(key, SUSPENDED_COUNT_KEY) == 0 ||
-                 strcmp(key, SUSPENDED_METADATA_COUNT_KEY) == 0)
+        else if (dict_pair_is(pair, SUSPENDED_COUNT_KEY) ||
+                 dict_pair_is(pair, SUSPENDED_METADATA_COUNT_KEY))
             reply_put(xdata, key, suspended_count(xl, inode, dict_get_str(request, key)));
-        else if (strncmp(key, DOMAIN_PREFIX, strlen(DOMAIN_PREFIX)) == 0)
+        else if (dict_pair_begins(pair, DOMAIN_PREFIX))
             reply_put(xdata, key,
                       count_locks(xl, inode, HELD_INODELK,
                                   domain_named(key + strlen(DOMAIN_PREFIX))));

@@ -71,13 +71,11 @@ bool xattr_is_storable(const char *key)
 {
     static const char *const spaces[] = { "user.", "trusted.", "security.", "system.posix_acl_" };
 
-    if (is_identity(key) || begins(key, XATTR_GFID2PATH) || strcmp(key, XATTR_MDATA) == 0 ||
-        begins(key, XATTR_PGFID) || strcmp(key, "trusted.io-stats-dump") == 0 ||
-        strcmp(key, REGIONS_XATTR) == 0)
-        return false;
     for (size_t i = 0; i < ARRAY_SIZE(spaces); i++)
-        if (begins(key, spaces[i]))
-            return true;
+        if (key[0] == spaces[i][0] && begins(key, spaces[i]))
+            return !is_identity(key) && !begins(key, XATTR_GFID2PATH) &&
+                   strcmp(key, XATTR_MDATA) != 0 && !begins(key, XATTR_PGFID) &&
+                   strcmp(key, "trusted.io-stats-dump") != 0 && strcmp(key, REGIONS_XATTR) != 0;
     return false;
 }
 
@@ -290,20 +288,22 @@ static int answer_is_block(struct answer *answer, const char *key)
     return ret <= 0 ? ret : dict_set_uint(*answer->dict, key, 1);
 }
 
-static int answer_key(struct answer *answer, const char *key)
+static int answer_key(struct answer *answer, const struct dict_pair *pair)
 {
-    if (!answer->call->client && strcmp(key, SHARD_IS_BLOCK_KEY) == 0)
+    const char *key = pair->key;
+
+    if (!answer->call->client && dict_pair_is(pair, SHARD_IS_BLOCK_KEY))
         return answer_is_block(answer, key);
-    if (strcmp(key, MIGRATION_SUPPORT_KEY) == 0)
+    if (dict_pair_is(pair, MIGRATION_SUPPORT_KEY))
         return answer_room(answer) < 0 ? -ENOMEM : dict_set_uint(*answer->dict, key, 1);
-    if (strcmp(key, "list-xattr") == 0)
+    if (dict_pair_is(pair, "list-xattr"))
         return answer_all(answer);
-    if (strcmp(key, "glusterfs.open-fd-count") == 0 ||
-        strcmp(key, "glusterfs.open-active-fd-count") == 0)
+    if (dict_pair_is(pair, "glusterfs.open-fd-count") ||
+        dict_pair_is(pair, "glusterfs.open-active-fd-count"))
         return answer_opens(answer, key);
-    if (strcmp(key, "get-size") == 0 || strcmp(key, "dht-get-mode-in-xattr") == 0)
+    if (dict_pair_is(pair, "get-size") || dict_pair_is(pair, "dht-get-mode-in-xattr"))
         return answer_attribute(answer, key);
-    if (!xattr_is_storable(key) && strcmp(key, XATTR_MDATA) != 0 && !strpbrk(key, "*?["))
+    if (!xattr_is_storable(key) && !dict_pair_is(pair, XATTR_MDATA) && !strpbrk(key, "*?["))
         return 0;
     int ret = answer_list(answer);
     if (ret < 0)
@@ -322,13 +322,12 @@ int xattr_answer(struct posix *posix, struct call *call, struct node *node,
         .posix = posix, .call = call, .node = node, .object = object, .dict = ret_dict,
         .may_search = call->pid == PID_SELF_HEAL && dict_get(asked, "list-xattr"),
     };
-    const struct dict_value *value;
-    const char *key;
+    const struct dict_pair *pair;
     int ret = asked ? answer_room(&answer) : 0; /* disperse needs a dict, even an empty one */
 
     compat_note_xattr_read(call, node, asked);
-    for (uint32_t i = 0; ret == 0 && (key = dict_at(asked, i, &value)); i++)
-        ret = answer_key(&answer, key);
+    for (uint32_t i = 0; ret == 0 && (pair = dict_pair_at(asked, i)); i++)
+        ret = answer_key(&answer, pair);
     free(answer.names);
     return ret;
 }

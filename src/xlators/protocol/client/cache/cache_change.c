@@ -47,14 +47,13 @@ static void set_stat(struct cache_node *node, const struct iatt *stat)
 }
 
 static void forget_keys_locked(struct cache *cache, struct cache_node *node,
-                               const struct dict *keys, const char *spared_prefix)
+                               const struct dict *keys, bool spares_trusted)
 {
-    const struct dict_value *value;
-    const char *key;
+    const struct dict_pair *pair;
 
-    for (uint32_t i = 0; (key = dict_at(keys, i, &value)); i++)
-        if (!spared_prefix || strncmp(key, spared_prefix, strlen(spared_prefix)) != 0)
-            node->known_keys &= ~cache_key_bit_locked(cache, key);
+    for (uint32_t i = 0; (pair = dict_pair_at(keys, i)); i++)
+        if (!spares_trusted || !dict_pair_begins(pair, "trusted."))
+            node->known_keys &= ~cache_key_find_locked(cache, pair->key, pair->id);
 }
 
 static bool has_only_marks(const struct dict *dict)
@@ -93,7 +92,7 @@ static void follow_xattrop_locked(const struct change *change, struct cache_node
     const struct dict *deltas = has_fd ? in->fxattrop.dict : in->xattrop.dict;
     const struct dict *sums = has_fd ? out->fxattrop.dict : out->xattrop.dict;
 
-    forget_keys_locked(change->req->cache, node, deltas, NULL);
+    forget_keys_locked(change->req->cache, node, deltas, false);
     if ((has_fd ? in->fxattrop.op : in->xattrop.op) == XATTROP_ADD && has_only_marks(deltas) &&
         has_only_marks(sums))
         store_marks_locked(change->req->cache, node, sums);
@@ -117,11 +116,11 @@ static void follow_inode_locked(const struct change *change)
         follow_xattrop_locked(change, node);
         return;
     }
-    forget_keys_locked(cache, node, *fop_args_xdata(op, change->args), NULL);
+    forget_keys_locked(cache, node, *fop_args_xdata(op, change->args), false);
     if (!fop_reply_poststat(op, change->reply))
         node->known_keys = 0;
     else /* the file system updates ACLs and removes capabilities by itself */
-        forget_keys_locked(cache, node, node->xattrs, "trusted.");
+        forget_keys_locked(cache, node, node->xattrs, true);
     if (change->req->call->pid < 0 && fop_info[op].modifies != MODIFIES_METADATA)
         node->stamp = (struct content_stamp){ 0 }; /* the brick has counted it */
     if (op == FOP_WRITEV)

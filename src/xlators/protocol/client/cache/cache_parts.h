@@ -58,6 +58,7 @@ struct cache {
     struct fcond changed; /* fibers, is_stopping */
 
     char *key[CACHE_KEYS_MAX]; /* the xattrs that have been asked for; never removed */
+    uint32_t key_hash[CACHE_KEYS_MAX];
     unsigned key_count;
     uint64_t common_keys;    /* those that every request for attributes asks for */
     uint64_t fragment_keys;  /* those of them that are the marks of a fragment */
@@ -138,6 +139,9 @@ void cache_fiber_end(struct cache *cache) nowait;
 /* cache_xattr.c */
 /* 0: the key is not cached. */
 uint64_t cache_key_bit_locked(struct cache *cache, const char *key) nowait;
+/* The same, but 0 if it has no bit yet. */
+uint64_t cache_key_find_locked(const struct cache *cache, const char *key, struct dict_key id)
+    nowait;
 /* The keys asked for so far that have the prefix. */
 uint64_t cache_keys_with_prefix_locked(const struct cache *cache, const char *prefix) nowait;
 void cache_keys_want_locked(struct cache *cache, const char *comma_list) nowait;

@@ -335,7 +335,7 @@ struct cache_node *cache_node_get(struct cache_store *store, const gfid_t *gfid)
 
 static bool are_same_xattrs(const struct dict *one, const struct dict *other)
 {
-    const struct dict_value *a, *b;
+    const struct dict_value *a, *b = NULL;
     const char *key;
 
     if (!other || dict_count(one) != dict_count(other))

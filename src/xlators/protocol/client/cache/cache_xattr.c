@@ -31,16 +31,27 @@ static bool is_of_cluster(const char *key)
            strcmp(key, MIGRATION_XATTR) == 0 || strcmp(key, MIGRATION_SUPPORT_KEY) == 0;
 }
 
-uint64_t cache_key_bit_locked(struct cache *cache, const char *key)
+uint64_t cache_key_find_locked(const struct cache *cache, const char *key, struct dict_key id)
 {
     for (unsigned i = 0; i < cache->key_count; i++)
-        if (strcmp(cache->key[i], key) == 0)
+        if (cache->key_hash[i] == id.hash && strcmp(cache->key[i], key) == 0)
             return 1ULL << i;
+    return 0;
+}
+
+uint64_t cache_key_bit_locked(struct cache *cache, const char *key)
+{
+    const struct dict_key id = dict_key_of(key);
+    const uint64_t bit = cache_key_find_locked(cache, key, id);
+
+    if (bit)
+        return bit;
     bool is_reserved = is_of_cluster(key) || strcmp(key, ACL_XATTR) == 0;
     if (cache->key_count >= CACHE_KEYS_MAX - (is_reserved ? 0 : KEYS_RESERVED) ||
         !(is_reserved || is_of_application(key)) || strpbrk(key, "*?["))
         return 0;
     cache->key[cache->key_count] = strdup(key);
+    cache->key_hash[cache->key_count] = id.hash;
     return cache->key[cache->key_count] ? 1ULL << cache->key_count++ : 0;
 }
 
