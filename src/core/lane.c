@@ -35,7 +35,7 @@ static _Atomic bool is_stopping;
 
 static void lane_init(struct lane *lane, unsigned index)
 {
-    *lane = (struct lane){ .index = index };
+    *lane = (struct lane){ .index = index, .next_timer_ns = UINT64_MAX };
     lane->ready.last = &lane->ready.first;
     pthread_mutex_init(&lane->mutex, NULL);
     LIST_INIT(&lane->live);

@@ -104,6 +104,7 @@ struct lane {
     void *backend;                 /* of env's backend: a ring, an epoll set */
     pthread_mutex_t mutex;         /* timers */
     struct timer *timers;
+    _Atomic uint64_t next_timer_ns; /* of the first of them, or UINT64_MAX */
     uint64_t timer_order;
     struct fiber *stacks;              /* kept for reuse */
     unsigned stacks_count, stacks_low; /* low: fewest since the last tidying */

@@ -75,6 +75,13 @@ static void heap_remove(struct timer **root, struct timer *timer)
     *root = heap_meld(*root, below);
 }
 
+/* After each change of the heap, so that a turn without a timer needs no mutex. */
+static void next_publish_locked(struct lane *lane)
+{
+    atomic_store_explicit(&lane->next_timer_ns, lane->timers ? lane->timers->at_ns : UINT64_MAX,
+                          memory_order_release);
+}
+
 static void timer_add_locked(struct lane *lane, struct timer *timer, uint64_t at_ns)
 {
     assert(!timer->is_armed);
@@ -84,6 +91,7 @@ static void timer_add_locked(struct lane *lane, struct timer *timer, uint64_t at
     timer->is_armed = true;
     timer->host = lane_current ? lane_current->host : 0;
     lane->timers = heap_meld(lane->timers, timer);
+    next_publish_locked(lane);
 }
 
 void lane_timer_add(struct lane *lane, struct timer *timer, uint64_t at_ns)
@@ -103,20 +111,20 @@ bool lane_timer_remove(struct lane *lane, struct timer *timer)
     if (was_armed)
         heap_remove(&lane->timers, timer);
     timer->is_armed = false;
+    next_publish_locked(lane);
     pthread_mutex_unlock(&lane->mutex);
     return was_armed;
 }
 
 uint64_t lane_timers_next(struct lane *lane)
 {
-    pthread_mutex_lock(&lane->mutex);
-    uint64_t at_ns = lane->timers ? lane->timers->at_ns : UINT64_MAX;
-    pthread_mutex_unlock(&lane->mutex);
-    return at_ns;
+    return lane->next_timer_ns;
 }
 
 void lane_timers_expire(struct lane *lane, uint64_t now_ns)
 {
+    if (now_ns < lane_timers_next(lane))
+        return;
     pthread_mutex_lock(&lane->mutex);
     while (lane->timers && lane->timers->at_ns <= now_ns) {
         struct timer *timer = lane->timers;
@@ -125,6 +133,7 @@ void lane_timers_expire(struct lane *lane, uint64_t now_ns)
         lane->host = timer->host;
         timer->expire(timer);
     }
+    next_publish_locked(lane);
     pthread_mutex_unlock(&lane->mutex);
 }
 
@@ -140,6 +149,7 @@ void lane_timers_forget(struct lane *lane, unsigned char host)
             kept = heap_meld(kept, timer);
     }
     lane->timers = kept;
+    next_publish_locked(lane);
     pthread_mutex_unlock(&lane->mutex);
 }
 
@@ -151,6 +161,7 @@ void lane_timers_drop(struct lane *lane)
         heap_remove(&lane->timers, timer);
         timer->is_armed = false;
     }
+    next_publish_locked(lane);
     pthread_mutex_unlock(&lane->mutex);
 }
 

@@ -33,60 +33,82 @@ static void slots_init(struct slots *slots)
     pthread_mutex_init(&slots->mutex, NULL);
 }
 
+enum { GROUP_SLOTS = 4 };
+
+struct slot_group {
+    struct slot slot[GROUP_SLOTS];
+    struct slot_group *next;
+};
+
 static void slots_fini(struct slots *slots)
 {
-    free(slots->list);
+    for (struct slot_group *group; (group = slots->first); free(group))
+        slots->first = group->next;
     pthread_mutex_destroy(&slots->mutex);
 }
 
-static struct slot *slot_find_locked(struct slots *slots, const struct xlator *xl)
+static struct slot_group **group_of(struct slots *slots, uint32_t index)
 {
-    for (uint32_t i = 0; i < slots->count; i++)
-        if (slots->list[i].xl == xl)
-            return &slots->list[i];
+    struct slot_group **group = &slots->first;
+
+    for (; index >= GROUP_SLOTS; index -= GROUP_SLOTS)
+        group = &(*group)->next;
+    return group;
+}
+
+static struct slot *slot_at(struct slots *slots, uint32_t index)
+{
+    return &(*group_of(slots, index))->slot[index % GROUP_SLOTS];
+}
+
+static struct slot *slot_find(struct slots *slots, const struct xlator *xl)
+{
+    struct slot_group *group = NULL;
+
+    for (uint32_t i = 0, count = slots->count; i < count; i++) {
+        if (i % GROUP_SLOTS == 0)
+            group = group ? group->next : slots->first;
+        if (group->slot[i % GROUP_SLOTS].xl == xl)
+            return &group->slot[i % GROUP_SLOTS];
+    }
     return NULL;
 }
 
 void *slot_get(struct slots *slots, const struct xlator *xl)
 {
-    if (__atomic_load_n(&slots->count, __ATOMIC_ACQUIRE) == 0)
-        return NULL;
-    HOLD(&slots->mutex);
-    struct slot *slot = slot_find_locked(slots, xl);
+    struct slot *slot = slot_find(slots, xl);
     return slot ? slot->state : NULL;
+}
+
+static struct slot *slot_append_locked(struct slots *slots, const struct xlator *xl)
+{
+    struct slot_group **group = group_of(slots, slots->count);
+
+    if (!*group && !(*group = calloc(1, sizeof(**group))))
+        return NULL;
+    struct slot *slot = slot_at(slots, slots->count);
+    slot->xl = xl;
+    slots->count++;
+    return slot;
 }
 
 void *slot_add(struct slots *slots, const struct xlator *xl, void *state)
 {
+    assert(state);
     HOLD(&slots->mutex);
-    struct slot *slot = slot_find_locked(slots, xl);
-    if (slot)
-        return slot->state;
-    if (slots->count == slots->room) {
-        uint32_t room = slots->room ? slots->room * 2 : 2;
-        struct slot *list = realloc(slots->list, room * sizeof(*list));
-        if (!list)
-            return NULL;
-        slots->list = list;
-        slots->room = room;
-    }
-    slots->list[slots->count] = (struct slot){ .xl = xl, .state = state };
-    __atomic_store_n(&slots->count, slots->count + 1, __ATOMIC_RELEASE);
+    struct slot *slot = slot_find(slots, xl) ?: slot_append_locked(slots, xl);
+    if (!slot || slot->state)
+        return slot ? slot->state : NULL;
     slot_begins(xl);
-    return state;
+    return slot->state = state;
 }
 
 /* Out of the list; it is over when its state has been ended. */
 static void *slot_remove(struct slots *slots, const struct xlator *xl)
 {
     HOLD(&slots->mutex);
-    struct slot *slot = slot_find_locked(slots, xl);
-    if (!slot)
-        return NULL;
-    void *state = slot->state;
-    *slot = slots->list[slots->count - 1];
-    __atomic_store_n(&slots->count, slots->count - 1, __ATOMIC_RELEASE);
-    return state;
+    struct slot *slot = slot_find(slots, xl);
+    return slot ? atomic_exchange(&slot->state, NULL) : NULL;
 }
 
 void *slot_take(struct slots *slots, const struct xlator *xl)
@@ -310,7 +332,9 @@ static void unlink_locked(struct shard *shard, uint64_t hash, struct inode *inod
 static void inode_free(struct inode *inode)
 {
     for (uint32_t i = 0; i < inode->slots.count; i++) {
-        struct slot *slot = &inode->slots.list[i];
+        struct slot *slot = slot_at(&inode->slots, i);
+        if (!slot->state)
+            continue;
         if (slot->xl->type->forget)
             slot->xl->type->forget((struct xlator *)slot->xl, inode, slot->state);
         slot_is_over(slot->xl);
@@ -537,7 +561,9 @@ void fd_unref(struct fd *fd)
     fd_delist(fd);
     lock_table_release(fd);
     for (uint32_t i = fd->slots.count; i-- > 0;) { /* locks go before the disk is waited for */
-        struct slot *slot = &fd->slots.list[i];
+        struct slot *slot = slot_at(&fd->slots, i);
+        if (!slot->state)
+            continue;
         if (slot->xl->type->release)
             slot->xl->type->release((struct xlator *)slot->xl, fd, slot->state);
         slot_is_over(slot->xl);
@@ -602,7 +628,9 @@ void client_unref(struct client *client)
         LIST_REMOVE(client, link);
     }
     for (uint32_t i = 0; i < client->slots.count; i++) {
-        struct slot *slot = &client->slots.list[i];
+        struct slot *slot = slot_at(&client->slots, i);
+        if (!slot->state)
+            continue;
         if (slot->xl->type->client_free)
             slot->xl->type->client_free((struct xlator *)slot->xl, client, slot->state);
         slot_is_over(slot->xl);

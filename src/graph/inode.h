@@ -26,12 +26,13 @@ struct xlator;
  * list, not what it points to. */
 struct slot {
     const struct xlator *xl;
-    void *state;
+    void *_Atomic state; /* NULL: it was taken out */
 };
+/* A slot never moves or changes its translator, so only changes take the mutex. */
 struct slots {
     pthread_mutex_t mutex;
-    struct slot *list;
-    uint32_t count, room;
+    struct slot_group *first;
+    _Atomic uint32_t count;
 };
 void *slot_get(struct slots *slots, const struct xlator *xl) nowait; /* or NULL */
 /* Stores state unless there is one already: returns what is stored now (the caller frees its own
