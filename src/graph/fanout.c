@@ -6,31 +6,31 @@
 #include <string.h>
 
 #include "core/env.h"
+#include "core/slab.h"
 
-struct call call_clone(const struct call *call)
-{
-    struct call clone = *call;
+enum {
+    SLAB_LEGS = 3
+};
 
-    clone.cancel = NULL;
-    clone.later = NULL;
-    clone.place = NULL;
-    clone.landing = NULL;
-    return clone;
-}
+/* Too large for malloc's quick lists. */
+static struct slab small = { .bytes = sizeof(struct fanout) +
+                                      SLAB_LEGS * sizeof(struct fanout_leg) };
 
 struct fanout *fanout_new(const struct call *call, unsigned count)
 {
-    struct fanout *fan = calloc(1, sizeof(*fan) + count * sizeof(fan->leg[0]));
+    struct fanout *fan = count <= SLAB_LEGS ? slab_get(&small)
+                                            : malloc(sizeof(*fan) + count * sizeof(fan->leg[0]));
 
     if (!fan)
         return NULL;
-    pthread_mutex_init(&fan->mutex, NULL);
+    *fan = (struct fanout){ .mutex = PTHREAD_MUTEX_INITIALIZER, .count = count };
     fcond_init(&fan->idle);
-    fan->count = count;
     for (unsigned i = 0; i < count; i++) {
-        fan->leg[i].call = call_clone(call);
-        fan->leg[i].ret = -ENOTCONN;
-        fan->leg[i].fan = fan;
+        struct fanout_leg *leg = &fan->leg[i];
+        leg->call = i == 0 ? call_clone(call) : fan->leg[0].call;
+        memset(&leg->reply, 0, sizeof(*leg) - offsetof(struct fanout_leg, reply));
+        leg->ret = -ENOTCONN;
+        leg->fan = fan;
     }
     return fan;
 }
@@ -44,7 +44,10 @@ void fanout_free(struct fanout *fan)
         if (fan->leg[i].child)
             fop_reply_fini(fan->leg[i].op, &fan->leg[i].reply);
     pthread_mutex_destroy(&fan->mutex);
-    free(fan);
+    if (fan->count <= SLAB_LEGS)
+        slab_put(&small, fan);
+    else
+        free(fan);
 }
 
 static void leg_run(void *arg)
@@ -54,15 +57,12 @@ static void leg_run(void *arg)
 
     leg->ret = fop_call(leg->child, &leg->call, leg->op, leg->args, &leg->reply);
     leg->done_ns = env_now_ns() | 1; /* never 0 */
+    for (unsigned running = fan->running; running > 1;)
+        if (atomic_compare_exchange_weak(&fan->running, &running, running - 1))
+            return;
     HOLD(&fan->mutex);
     if (--fan->running == 0)
         fcond_wake_all(&fan->idle);
-}
-
-static void count_leg(struct fanout *fan)
-{
-    HOLD(&fan->mutex);
-    fan->running++;
 }
 
 void fanout_start(struct fanout *fan, unsigned index, struct xlator *child, enum fop op,
@@ -79,7 +79,7 @@ void fanout_start(struct fanout *fan, unsigned index, struct xlator *child, enum
     leg->child = child;
     leg->op = op;
     leg->args = args;
-    count_leg(fan);
+    fan->running++;
     if (fiber_start(fop_info[op].name, leg_run, leg) < 0)
         leg_run(leg);
 }

@@ -30,13 +30,23 @@ struct fanout_leg {
 struct fanout {
     pthread_mutex_t mutex;
     struct fcond idle;
-    unsigned running, count;
+    _Atomic unsigned running; /* it falls to 0 only under the mutex */
+    unsigned count;
     struct fanout_leg leg[];
 };
 
 /* A call with the same identity for an operation of the translator's own. It cannot be cancelled
  * or deferred and has no receive buffer. The group list is still borrowed. */
-struct call call_clone(const struct call *call) nowait;
+static inline struct call call_clone(const struct call *call)
+{
+    struct call clone = *call;
+
+    clone.cancel = NULL;
+    clone.later = NULL;
+    clone.place = NULL;
+    clone.landing = NULL;
+    return clone;
+}
 
 /* NULL: no memory. */
 struct fanout *fanout_new(const struct call *call, unsigned count) nowait;

@@ -20,7 +20,7 @@
 #include <stdio.h>
 
 #include "core/offload.h"
-#include "rpc/slab.h"
+#include "core/slab.h"
 
 enum {
     CALLBACK_BYTES_MAX = 1 << 20,

@@ -10,7 +10,7 @@
 #include <stdatomic.h>
 
 #include "core/offload.h"
-#include "rpc/slab.h"
+#include "core/slab.h"
 
 enum {
     BODY_ROOM = 1024,

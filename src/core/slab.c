@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-#include "rpc/slab.h"
+#include "core/slab.h"
 
 #include <stdlib.h>
 #include <string.h>
