@@ -15,9 +15,8 @@
 bool cluster_child_is_up(const struct cluster *cluster, unsigned index)
 {
     struct xlator *child = cluster->xl->children[index];
-    struct xlator_link link = xlator_link(child);
 
-    return child->told == EVENT_CHILD_UP && (link.connection || link.is_idle);
+    return child->told == EVENT_CHILD_UP && xlator_connection(child);
 }
 
 brick_set cluster_reachable(const struct cluster *cluster)

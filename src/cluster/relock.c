@@ -110,7 +110,7 @@ static uint64_t connections_of(const struct cluster *cluster)
     for_each_brick(i, cluster_connected(cluster) | cluster->sideline.omitted)
         digest = digest * 65599 + i +
                  (cluster->ops->standings ? cluster->checked[i]
-                                          : xlator_link(cluster->xl->children[i]).connection);
+                                          : xlator_connection(cluster->xl->children[i]));
     return digest;
 }
 

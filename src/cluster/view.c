@@ -95,7 +95,7 @@ brick_set view_alive(const struct cluster_view *view)
     brick_set alive = 0;
 
     for_each_brick(i, view->members)
-        if (xlator_link(view->cluster->xl->children[i]).connection == view->link[i].connection)
+        if (xlator_connection(view->cluster->xl->children[i]) == view->link[i].connection)
             alive |= BRICK_BIT(i);
     return alive;
 }

@@ -84,15 +84,11 @@ void xlator_push(struct xlator *xl, struct push *push, unsigned first, unsigned 
     owner->type->push(owner, push, first, count);
 }
 
-void xlator_wake_children(struct xlator *xl)
+uint32_t xlator_connection(struct xlator *xl)
 {
-    for (int wait = 0; wait < 2; wait++) {
-        for (uint32_t i = 0; i < xl->child_count; i++) {
-            struct xlator *owner = link_owner(xl->children[i]);
-            if (owner && owner->type->wake)
-                owner->type->wake(owner, wait);
-        }
-    }
+    const struct xlator *owner = link_owner(xl);
+
+    return owner ? owner->type->connection(owner) : 1;
 }
 
 void xlator_disconnect(struct xlator *xl, uint32_t connection)

@@ -58,7 +58,6 @@ struct xlator_link {
     bool is_mortar;       /* the brick supports Mortar's protocol extensions */
     bool runs_compounds;  /* it does, and is reached through protocol/server, which runs them */
     bool is_local;        /* the brick runs on this host */
-    bool is_idle;         /* closed for lack of use; the brick counts as up */
     bool is_in_grace;     /* it has restarted, and cannot recall the cache leases from before */
     bool limits_reads;    /* the link from the brick has been full lately */
     bool awaits_room;     /* a request of ours has just been waiting for space on its disk */
@@ -105,8 +104,8 @@ struct xlator_type {
     void (*quiesce)(struct xlator *xl);
     /* Of a translator that owns a connection: see xlator_link and xlator_disconnect. */
     struct xlator_link (*link)(struct xlator *xl);
+    uint32_t (*connection)(const struct xlator *xl);
     void (*disconnect)(struct xlator *xl, uint32_t connection);
-    void (*wake)(struct xlator *xl, bool wait);
     bool (*refuses)(struct xlator *xl, struct fd *fd);
     void (*renew)(struct xlator *xl, struct fd *fd);
     bool (*push_ticket)(struct xlator *xl, gfid_t *ret_ticket);
@@ -193,8 +192,8 @@ bool xlator_type_is_complete(const struct xlator_type *type) nowait;
 /* The connection at or below xl, following only children. Where there is none, as with a brick in
  * this process, the connection is always 1. */
 struct xlator_link xlator_link(struct xlator *xl) nowait;
-/* Marks the children's connections as used, and opens the idle ones in parallel. */
-void xlator_wake_children(struct xlator *xl);
+/* Only its `connection`, which is much cheaper. */
+uint32_t xlator_connection(struct xlator *xl) nowait;
 /* Ends that connection if it is still the current one, so that calls pinned to it fail. */
 void xlator_disconnect(struct xlator *xl, uint32_t connection) nowait;
 /* Whether that brick is known to have lost a lock that may have protected fd. */

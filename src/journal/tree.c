@@ -304,7 +304,7 @@ uint64_t tree_reach_stamp(struct graph *graph)
     for (uint32_t i = 0; i < graph->count; i++) {
         struct xlator *xl = graph->xlators[i];
         if (xl->child_count == 0)
-            stamp = stamp * 31 + xlator_link(xl).connection;
+            stamp = stamp * 31 + xlator_connection(xl);
         if (strcmp(xl->type->name, "cluster/distribute") != 0)
             continue;
         for (uint32_t j = 0; j < xl->child_count; j++)

@@ -64,7 +64,8 @@ int main(int argc, char **argv)
     else if (fs && glfs_set_volfile_server(fs, "tcp", argv[3], GLUSTERD_PORT) == 0 &&
              glfs_init(fs) == 0)
         image = glfs_open(fs, argv[1], O_RDWR | O_DIRECT);
-    if ((fd >= 0 || image) && serve() && (image ? glfs_close(image) || glfs_fini(fs) : close(fd)) == 0)
+    if ((fd >= 0 || image) && serve() &&
+        (image ? glfs_close(image) || glfs_fini(fs) : close(fd)) == 0)
         return 0;
     perror("guest-io");
     return 1;

@@ -234,7 +234,7 @@ static void connections_report(const struct xlator *xl, json_t *answer)
     for (unsigned i = 0; i < xl->child_count; i++) {
         const struct xlator_link link = xlator_link(xl->children[i]);
         json_object_set_new(json_object_get(answer, "connected"), xl->children[i]->name,
-                            json_boolean(link.connection || link.is_idle));
+                            json_boolean(link.connection));
     }
 }
 

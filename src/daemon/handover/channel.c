@@ -101,7 +101,7 @@ bool *offer_transfer_graph(struct handover *state, struct graph *graph)
     handover_gfid(state, &graph->subdir.gfid);
     for (uint32_t i = 0; i < graph->count && handover_has(state, connected); i++) {
         struct xlator *xl = graph->xlators[i];
-        connected[i] = handover_number(state, xl->child_count == 0 && xlator_link(xl).connection);
+        connected[i] = handover_number(state, xl->child_count == 0 && xlator_connection(xl));
     }
     return connected;
 }

@@ -145,7 +145,6 @@ static int disperse_any(struct xlator *xl, struct call *call, enum fop op, const
     if (!handlers[op])
         return -EOPNOTSUPP;
     for (struct cluster_retry retry = { 0 };;) {
-        xlator_wake_children(xl);
         const bool is_refused = handlers[op] != disperse_lock && restored_hide_changes(disperse);
         const int ret = is_refused ? -ENOTCONN : handlers[op](disperse, call, op, args, reply);
         if (ret != -ENOTCONN || (fop_info[op].modifies != MODIFIES_NOTHING && !is_refused) ||

@@ -119,7 +119,7 @@ static bool is_known(const struct disperse *disperse)
     const struct cluster *cluster = &disperse->cluster;
 
     for_each_brick(i, cluster_connected(cluster)) {
-        const uint32_t connection = xlator_link(cluster->xl->children[i]).connection;
+        const uint32_t connection = xlator_connection(cluster->xl->children[i]);
         if (connection && connection != cluster->checked[i])
             return false;
     }

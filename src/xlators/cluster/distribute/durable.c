@@ -10,10 +10,10 @@ enum {
 uint64_t dht_connections(const struct subvol *subvol)
 {
     struct xlator *replicas = subvol_replicas(subvol);
-    uint64_t digest = replicas ? 0 : xlator_link(subvol->xl).connection;
+    uint64_t digest = replicas ? 0 : xlator_connection(subvol->xl);
 
     for (uint32_t i = 0; replicas && i < replicas->child_count; i++)
-        digest = digest * DIGEST_FACTOR + xlator_link(replicas->children[i]).connection;
+        digest = digest * DIGEST_FACTOR + xlator_connection(replicas->children[i]);
     return digest;
 }
 

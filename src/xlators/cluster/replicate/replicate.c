@@ -143,7 +143,6 @@ static int replicate_any(struct xlator *xl, struct call *call, enum fop op, cons
     if (!handlers[op])
         return -EOPNOTSUPP;
     for (struct cluster_retry retry = { 0 };;) {
-        xlator_wake_children(xl);
         standings_update(&rep->cluster);
         int ret = handlers[op](rep, call, op, args, reply);
         if (ret == -ESTALE && lacks_quorum_for(rep, op, args))

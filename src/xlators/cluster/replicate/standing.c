@@ -148,7 +148,7 @@ bool standings_are_current(const struct cluster *cluster)
 {
     for_each_brick(i, cluster->all) {
         struct xlator *child = cluster->xl->children[i];
-        uint32_t connection = xlator_link(child).connection;
+        uint32_t connection = xlator_connection(child);
         if (connection && connection != cluster->checked[i] && child->told == EVENT_CHILD_UP)
             return false;
     }

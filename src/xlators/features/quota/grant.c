@@ -55,7 +55,6 @@ static struct fanout *bricks_ask(struct xlator *sets, const struct call *call,
         return NULL;
     for (uint32_t i = 0, leg = 0; i < sets->child_count; i++) {
         struct xlator *set = set_at(sets, i);
-        xlator_wake_children(set);
         for (uint32_t brick = 0; brick < set->child_count; brick++, leg++) {
             fan->leg[leg].call.fail_fast = true;
             fop_getxattr_start(fan, leg, set->children[brick], in);

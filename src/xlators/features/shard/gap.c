@@ -107,8 +107,7 @@ static int gap_probe(struct shard_op *op, struct gap gap)
 static bool lacks_brick(const struct graph *graph)
 {
     for (uint32_t i = 0; i < graph->count; i++) {
-        const struct xlator_link link = xlator_link(graph->xlators[i]);
-        if (graph->xlators[i]->child_count == 0 && !link.connection && !link.is_idle)
+        if (graph->xlators[i]->child_count == 0 && !xlator_connection(graph->xlators[i]))
             return true;
     }
     return false;

@@ -13,7 +13,7 @@ uint64_t shard_connections(const struct xlator *xl)
 
     for (uint32_t i = 0; i < graph->count; i++)
         if (graph->xlators[i]->child_count == 0)
-            digest = digest * 1000003 + xlator_link(graph->xlators[i]).connection;
+            digest = digest * 1000003 + xlator_connection(graph->xlators[i]);
     return digest;
 }
 
@@ -36,7 +36,7 @@ static int ask_connected(struct shard_op *op, const struct getxattr_args *in,
         const struct xlator_link link = xlator_link(brick);
         if (link.connection && link.is_mortar)
             fanout_start(fan, count++, brick, FOP_GETXATTR, in);
-        else if (link.connection || link.is_idle || brick->told == EVENT_CHILD_UP)
+        else if (link.connection || brick->told == EVENT_CHILD_UP)
             ret = -EOPNOTSUPP;
     }
     fanout_wait(fan);

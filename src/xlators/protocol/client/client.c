@@ -604,6 +604,7 @@ const struct xlator_type xlator_protocol_client = {
     .detach = client_detach,
     .ask = remote_lineage_ask,
     .link = remote_link,
+    .connection = remote_connection,
     .disconnect = remote_disconnect,
     .release = client_release,
     .forget = client_forget,

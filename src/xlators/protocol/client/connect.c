@@ -707,6 +707,11 @@ void remote_disconnected(struct rpc_client *rpc)
     bulk_channel_reset(&remote->bulk.channel);
 }
 
+uint32_t remote_connection(const struct xlator *xl)
+{
+    return ((const struct remote *)xl->state)->generation;
+}
+
 struct xlator_link remote_link(struct xlator *xl)
 {
     const struct remote *remote = xl->state;

@@ -7,6 +7,7 @@
 /* The fiber that does so. It alone tells the parents. */
 void remote_connector(void *remote);
 /* The translator's link hook. */
+uint32_t remote_connection(const struct xlator *xl) nowait;
 struct xlator_link remote_link(struct xlator *xl) nowait;
 void remote_disconnected(struct rpc_client *rpc);
 /* Until when calls wait for the brick that was lost, by the options of now. */

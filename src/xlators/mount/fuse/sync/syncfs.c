@@ -114,8 +114,6 @@ static void brick_sync(void *arg)
 static void bricks_start(struct sync *sync, struct xlator *xl, bool is_in_set)
 {
     is_in_set |= xl->type->children_hold != CHILDREN_HOLD_OTHER;
-    if (xl->child_count > 1)
-        xlator_wake_children(xl);
     for (uint32_t i = 0; i < xl->child_count; i++)
         bricks_start(sync, xl->children[i], is_in_set);
     if (xl->child_count > 0)

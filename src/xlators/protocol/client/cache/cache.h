@@ -17,7 +17,7 @@ void cache_dump(struct cache *cache, struct dump *dump) nowait;
 /* Starts afresh on a new connection; reply is that of SETVOLUME. */
 void cache_connect(struct cache *cache, const struct dict *reply, uint32_t generation) nowait;
 /* Whether leases that the brick granted before it restarted may still be in use. */
-bool cache_is_in_grace(const struct cache *cache) nowait;
+bool cache_is_in_grace(struct cache *cache) nowait;
 struct cache_term cache_term(struct cache *cache) nowait;
 /* A callback of CACHE_PROGRAM. */
 void cache_callback(struct cache *cache, uint32_t procedure, struct reader *body);

@@ -52,11 +52,14 @@ void cache_connect(struct cache *cache, const struct dict *reply, uint32_t gener
     cache->is_suspended = cache->is_stopping;
 }
 
-bool cache_is_in_grace(const struct cache *cache)
+/* Once it is over, the clock is not read again. */
+bool cache_is_in_grace(struct cache *cache)
 {
-    const uint64_t grace_ns = cache ? cache->grace_ns : 0;
+    uint64_t grace_ns = cache ? cache->grace_ns : 0;
 
-    return grace_ns && env_now_ns() < grace_ns;
+    if (!grace_ns || env_now_ns() < grace_ns)
+        return grace_ns;
+    return !atomic_compare_exchange_strong(&cache->grace_ns, &grace_ns, 0) && grace_ns;
 }
 
 static struct rpc_call *lease_call_new(struct cache *cache, uint32_t procedure, uint32_t generation)
