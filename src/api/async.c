@@ -19,6 +19,8 @@
 /* Earlier versions of the functions have this kind of callback. */
 typedef void (*glfs_io_cbk34)(glfs_fd_t *fd, ssize_t ret, void *data);
 
+enum { OWN_READ_BYTES_MAX = 32 << 10 }; /* a copy of so much costs less than a repeated read */
+
 struct reply { /* one of them */
     glfs_io_cbk fn;
     glfs_io_cbk34 fn34;
@@ -35,6 +37,8 @@ struct job {
     struct held_lease *lease; /* while it is in the ring */
     struct lease_query query;
     struct ring_job ring_job;
+    struct buf *own;          /* for a checked read, because the program's memory may change */
+    struct iovec own_iov;
     TAILQ_ENTRY(job) link;    /* see order_enter, as the next two */
     uint64_t number;
     bool is_delayable;
@@ -170,12 +174,24 @@ static int job_start_in_graph(struct job *job)
     return ret;
 }
 
+static void own_copy_out(const struct job *job)
+{
+    const char *from = job->own->data, *end = from + job->ret;
+
+    for (const struct iovec *iov = job->deed.iov; from < end; from += iov++->iov_len)
+        if (iov->iov_len > 0) /* copy: see `own` */
+            memcpy(iov->iov_base, from, MIN(iov->iov_len, (size_t)(end - from)));
+}
+
 static void job_complete_leased(struct ring_job *ring_job, struct ring_batch *batch)
 {
     struct job *job = container_of(ring_job, struct job, ring_job);
     struct deed *deed = &job->deed;
 
-    job->ret = leased_check(job->lease, &job->query, deed, ring_job->io.result, false);
+    job->ret = leased_check(job->lease, &job->query, ring_job->io.iov, ring_job->io.result, false);
+    if (job->own && job->ret > 0)
+        own_copy_out(job);
+    buf_unref(TAKE(job->own));
     if (deed->op == FOP_WRITEV)
         lease_io_note_write(job->lease);
     const struct iatt *stat = leased_batch_stat(batch, job->lease);
@@ -211,9 +227,17 @@ static bool job_start_leased(struct job *job)
         .complete = job_complete_leased,
         .is_direct = job->lease->flags & O_DIRECT,
     };
+    if (job->lease->has_table && job->query.bytes > 0 && job->query.bytes <= OWN_READ_BYTES_MAX &&
+        (job->own = buf_try_get(job->query.bytes))) {
+        assert(!is_write);
+        job->own_iov = (struct iovec){ job->own->data, job->query.bytes };
+        job->ring_job.io.iov = &job->own_iov;
+        job->ring_job.io.iov_count = 1;
+    }
     if ((!is_write || lease_io_stat_cheaply(job->lease, &deed->pre) == 0) &&
         ring_submit(&job->ring_job))
         return true;
+    buf_unref(TAKE(job->own));
     held_lease_unref(TAKE(job->lease));
     return false;
 }

@@ -118,7 +118,7 @@ static void end_leased(struct env_ring_io **done, unsigned count)
     for (unsigned i = 0; i < count; i++) {
         struct io_job *job = container_of(done[i], struct io_job, io);
         const struct iatt *stat = job->query.is_part ? leased_batch_stat(&batch, job->lease) : NULL;
-        const long ret = leased_check(job->lease, &job->query, &job->deed, job->io.result, false);
+        const long ret = leased_check(job->lease, &job->query, job->io.iov, job->io.result, false);
         held_lease_unref(TAKE(job->lease));
         if (leased_end(job->file, &job->query, &job->deed, ret, stat))
             job_finish(job, ret);

@@ -55,10 +55,9 @@ static bool is_complete(const struct lease_query *query, uint64_t bytes, const s
 }
 
 long leased_check(struct held_lease *lease, const struct lease_query *query,
-                  const struct deed *deed, long result, bool may_wait)
+                  const struct iovec *iov, long result, bool may_wait)
 {
-    return result <= 0 ||
-                   lease_sums_match(lease, deed->iov, query->offset, (size_t)result, may_wait)
+    return result <= 0 || lease_sums_match(lease, iov, query->offset, (size_t)result, may_wait)
                ? result
                : -EIO;
 }
@@ -85,7 +84,7 @@ bool leased_transfer(struct file *file, const struct call *call, const struct de
         *ret_bytes = env_pwritev(lease->fd, deed->iov, deed->iov_count, query.offset, 0);
     else
         *ret_bytes = env_preadv(lease->fd, deed->iov, deed->iov_count, query.offset);
-    *ret_bytes = leased_check(lease, &query, deed, *ret_bytes, true);
+    *ret_bytes = leased_check(lease, &query, deed->iov, *ret_bytes, true);
     return leased_end(file, &query, deed, *ret_bytes, NULL) ||
            (lease_io_stat(lease, &stat) == 0 && leased_end(file, &query, deed, *ret_bytes, &stat));
 }

@@ -16,7 +16,7 @@ struct held_lease *leased_begin(const struct file *file, const struct call *call
                                 const struct deed *deed, struct lease_query *ret_query);
 /* Takes the system call's result. Returns it, or -EIO if the data fails lease_sums_match. */
 must_check long leased_check(struct held_lease *lease, const struct lease_query *query,
-                             const struct deed *deed, long result, bool may_wait);
+                             const struct iovec *iov, long result, bool may_wait);
 /* Takes that result, and the attributes of the leased file since then, which may be
  * NULL. false: the transfer has to be repeated through the graph. */
 must_check bool leased_end(struct file *file, const struct lease_query *query,

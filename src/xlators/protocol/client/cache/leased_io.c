@@ -221,10 +221,10 @@ static void note_arena_io(const struct held_lease *lease, uint32_t bytes)
         buf_use_huge_pages();
 }
 
+/* -EAGAIN: the caller's memory does not match. Another of its reads may be using it too. */
 static int read_leased(struct remote *remote, const struct call *call, const struct readv_args *in,
-                       struct readv_reply *out)
+                       const struct payload *landing, struct readv_reply *out)
 {
-    const struct payload *landing = call->landing;
     struct payload *payload = &out->payload;
 
     if (in->xdata || call->times || in->offset > INT64_MAX)
@@ -239,7 +239,9 @@ static int read_leased(struct remote *remote, const struct call *call, const str
     const uint64_t offset = in->offset - skip, size = (skip + in->size + unit - 1) / unit * unit;
     if (!landing)
         note_arena_io(lease, in->size);
-    if (landing && landing->bytes == in->size && size == in->size && is_aligned(lease, landing))
+    const bool lands = landing && landing->bytes == in->size && size == in->size &&
+                       is_aligned(lease, landing);
+    if (lands)
         payload_ref(payload, landing);
     else if (size > PAYLOAD_BYTES_MAX || payload_alloc(payload, (uint32_t)size) < 0)
         return -E2BIG;
@@ -247,10 +249,13 @@ static int read_leased(struct remote *remote, const struct call *call, const str
                                    env_flags_of(lease));
     /* After a read that has ended early, the brick finds out why. */
     if (bytes < 0 || lease_io_stat(lease, &out->stat) < 0 ||
-        ((uint64_t)bytes < size && offset + (uint64_t)bytes < out->stat.size) ||
-        !lease_sums_match(lease, payload->iov, offset, (size_t)bytes, true)) {
+        ((uint64_t)bytes < size && offset + (uint64_t)bytes < out->stat.size)) {
         payload_fini(payload);
         return -EIO;
+    }
+    if (!lease_sums_match(lease, payload->iov, offset, (size_t)bytes, true)) {
+        payload_fini(payload);
+        return lands ? -EAGAIN : -EIO;
     }
     if (is_anonymous && out->stat.nlink == 0) {
         held_lease_discard(lease);
@@ -304,7 +309,9 @@ bool leased_io_try(struct remote *remote, const struct call *call, enum fop op, 
     if ((op != FOP_READV && op != FOP_WRITEV) || !remote->is_same_host || call->pid < 0 ||
         (call->connection && call->connection != remote->generation))
         return false;
-    *ret_bytes = op == FOP_READV ? read_leased(remote, call, args, reply)
+    *ret_bytes = op == FOP_READV ? read_leased(remote, call, args, call->landing, reply)
                                  : write_leased(remote, args, reply);
+    if (*ret_bytes == -EAGAIN && op == FOP_READV)
+        *ret_bytes = read_leased(remote, call, args, NULL, reply);
     return *ret_bytes >= 0;
 }
