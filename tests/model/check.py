@@ -40,6 +40,7 @@ CHECK = [
     ("checksums outlast a power cut and a bad disk", "SUMS", None),
     ("the same with an arbiter", "SUMS COPIES=2", None),
     ("the same in a dispersed set", "FRAGMENT_SUMS", None),
+    ("late checksums outlast a kill, and leases see them", "SUMS LATE=1 WRITES=1", None),
 ]
 SOAK = [
     ("old rules: a client writes after losing its lock", "OLD_RULES LOCKS=1 WRITES=1", FENCED),
@@ -48,6 +49,8 @@ SOAK = [
 LARGE = [
     "SUMS WRITES=1 FAULTS=2",
     "SUMS DAMAGE=0 FAULTS=2",
+    "SUMS LATE=1",
+    "SUMS LATE=1 COPIES=2",
     "SUMS COPIES=2 FAULTS=2",
     "FRAGMENT_SUMS K=2 N=3",
     "SIDELINE=1 WRITES=1 FAULTS=1 LOCKS=1 POWER_LOSSES=1",
@@ -105,6 +108,7 @@ NEEDED = {
     "SEALED": ("NAMES", "is_due"),
     "SAME_VERSION": ("NAMES DISPERSED=1", "is_due|burst"),
     "TABLE_FIRST": ("SUMS", "is_right"),
+    "SHOWS_LATE": ("SUMS LATE=1 WRITES=1", "is_right"),
     "KEEP_MARKS": ("SUMS", "is_right"),
     "CHECK_REST": ("SUMS", "is_right"),
     "SUM_OR_FAIL": ("SUMS", "is_readable|is_right"),

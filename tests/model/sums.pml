@@ -21,6 +21,13 @@
 #define DAMAGE 15
 #endif
 
+#ifndef LATE /* an overwrite's sum waits in memory, bricks are killed, and clients read on leases */
+#define LATE 0
+#endif
+
+#ifndef SHOWS_LATE /* the holder of a lease sees the sums that wait */
+#define SHOWS_LATE 1
+#endif
 #ifndef TABLE_FIRST /* the table is synced before a dirty mark is cleared */
 #define TABLE_FIRST 1
 #endif
@@ -82,6 +89,7 @@
 
 byte data[3], sum[3];           /* as the brick reads them */
 byte disk_data[3], disk_sum[3]; /* what a power cut leaves */
+byte table[3];                  /* with LATE: what a kill leaves of the sum */
 byte stale, unfilled, interrupted;
 bit is_dirty, in_doubt;
 
@@ -98,8 +106,14 @@ inline store_data(i)
     disk_data[i] = data[i]
 }
 
+inline store_late(i)
+{
+    table[i] = (LATE -> sum[i] : 0)
+}
+
 inline store_sum(i)
 {
+    store_late(i);
     older_sum = (DAMAGE & TABLE && !is_damaged && i == bad && disk_sum[i] != sum[i] -> disk_sum[i] : older_sum);
     disk_sum[i] = sum[i]
 }
@@ -125,7 +139,7 @@ inline settle()
     value = (value == NONE && reach -> data[BEST(reach)] : value);
     for (b : 0 .. COPIES - 1) {
         if
-        :: value != NONE && HAS(CURRENT, b) -> data[b] = value; sum[b] = value
+        :: value != NONE && HAS(CURRENT, b) -> data[b] = value; sum[b] = value; store_late(b)
         :: else
         fi
     }
@@ -148,7 +162,8 @@ inline write_copy(gets_sum)
     next = (data[b] == UNREADABLE && part != WHOLE -> UNREADABLE
                                                     : data[b] & WHOLE & ~part | writes * 5 & part);
     sum[b] = (gets_sum && (part == WHOLE || MATCHES(b) || !CHECK_REST && READABLE(b)) -> next : sum[b]);
-    data[b] = next
+    data[b] = next;
+    if :: part != WHOLE -> store_late(b) :: else fi
 }
 
 inline begin_write()
@@ -205,26 +220,28 @@ inline sync_copies(with_table)
     holders = 0
 }
 
-inline cut_power()
+inline crash(loses_power)
 {
     faults++;
     if :: reach = ALL :: reach = 1 :: reach = 2 :: COPIES == 3 -> reach = 4 fi;
-    printf("Power of %d is cut\n", reach);
+    printf("Bricks %d are killed; with their power: %d\n", reach, loses_power);
     for (b : 0 .. COPIES - 1) {
         if
-        :: HAS(reach, b) ->
+        :: HAS(reach, b) && !loses_power -> sum[b] = table[b]
+        :: HAS(reach, b) && loses_power ->
             if :: data[b] != disk_data[b] -> store_data(b) :: data[b] = disk_data[b] fi;
-            if :: sum[b] != disk_sum[b] -> store_sum(b) :: sum[b] = disk_sum[b] fi
+            if :: sum[b] != disk_sum[b] -> store_sum(b) :: sum[b] = disk_sum[b] fi;
+            store_late(b)
         :: else
         fi
     }
-    holders = holders & ~reach;
+    holders = (loses_power -> holders & ~reach : holders);
     least = (holders -> least : synced);
     seen = NONE;
     if
     :: is_dirty && CURRENT & ~reach && !in_doubt -> stale = stale | reach
-    :: is_dirty && holders -> stale = stale | reach
-    :: is_dirty && !holders && (in_doubt || !(CURRENT & ~reach)) ->
+    :: is_dirty && holders && loses_power -> stale = stale | reach
+    :: is_dirty && !(holders && loses_power) && (in_doubt || !(CURRENT & ~reach)) ->
         interrupted = interrupted | reach;
         in_doubt = 1
     :: !is_dirty
@@ -240,6 +257,7 @@ inline damage()
     :: DAMAGE & TABLE && sum[bad] == disk_sum[bad] ->
         if :: sum[bad] = older_sum :: sum[bad] = NONE fi;
         disk_sum[bad] = sum[bad];
+        store_late(bad);
         goto damaged
     fi;
     disk_data[bad] = data[bad];
@@ -257,6 +275,7 @@ inline read()
     :: else -> select (b : 0 .. COPIES - 1); b = (HAS(CURRENT, b) -> b : FIRST(CURRENT))
     fi;
     if
+    :: LATE && !in_doubt && data[b] == (SHOWS_LATE -> sum[b] : table[b]) -> value = data[b]
     :: MATCHES(b) && !(READS_SETTLE && in_doubt) -> value = data[b]
     :: else -> settle()
     fi;
@@ -272,7 +291,7 @@ inline heal()
     check_value();
     if
     :: value != NONE ->
-        for (b : 0 .. COPIES - 1) { data[b] = value; sum[b] = value }
+        for (b : 0 .. COPIES - 1) { data[b] = value; sum[b] = value; store_late(b) }
         least = value;
         sync_copies(TABLE_FIRST);
         stale = 0; unfilled = 0; interrupted = 0; is_dirty = 0; in_doubt = 0
@@ -287,7 +306,7 @@ inline replace_brick()
     if
     :: CURRENT != BIT(b) ->
         printf("Brick %d is replaced\n", b);
-        data[b] = 0; sum[b] = 0; disk_data[b] = 0; disk_sum[b] = 0;
+        data[b] = 0; sum[b] = 0; disk_data[b] = 0; disk_sum[b] = 0; table[b] = 0;
         stale = stale | BIT(b); unfilled = unfilled | BIT(b); holders = holders & ~BIT(b);
         least = (holders -> least : synced);
         seen = NONE
@@ -308,10 +327,12 @@ active proctype block()
                 printf("End of the burst\n");
                 sync_copies(TABLE_FIRST);
                 is_dirty = 0; in_doubt = 0; interrupted = 0
-            :: faults < FAULTS -> cut_power()
+            :: faults < FAULTS -> crash(1)
+            :: LATE && faults < FAULTS -> crash(0)
+            :: LATE -> select (b : 0 .. COPIES - 1); store_late(b)
             :: faults < FAULTS -> replace_brick()
             :: !is_damaged -> damage()
-            :: read()
+            :: true -> read() /* or its first `else` would depend on the other options */
             :: stale || in_doubt -> heal()
             fi;
             b = 0; reach = 0; part = 0; value = 0; next = 0;
