@@ -14,6 +14,7 @@ cluster_sources = files(
     'heal/heal_crawl.c',
     'heal/heal_daemon.c',
     'heal/heal_disputes.c',
+    'heal/heal_held.c',
     'heal/heal_job.c',
     'heal/heal_links.c',
     'heal/heal_metadata.c',

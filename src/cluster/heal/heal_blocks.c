@@ -116,13 +116,12 @@ static bool blocks_repair(struct heal *root, unsigned brick, block_repair_fn *re
     return has_repaired;
 }
 
-bool heal_repairs_bitrot(const struct heal *root)
+bool heal_repairs_bitrot(const struct xlator *xl)
 {
-    HOLD(&root->xl->graph->shown);
+    HOLD(&xl->graph->shown);
     bool is_on = false;
 
-    return option_parse_bool(option_set_get(&root->xl->options, "repair-bitrot") ?: "off",
-                             &is_on) == 0 &&
+    return option_parse_bool(option_set_get(&xl->options, "repair-bitrot") ?: "off", &is_on) == 0 &&
            is_on;
 }
 
@@ -144,7 +143,7 @@ const char *heal_rot_obstacle(struct heal *root, brick_set staying, unsigned nee
 
     for_each_brick(i, staying) {
         const int ret = heal_send(root, BRICK_BIT(i), FOP_IPC, ipc, .op = BITROT_LIST);
-        unscrubbed |= ret < 0 && heal_repairs_bitrot(root) ? BRICK_BIT(i) : 0;
+        unscrubbed |= ret < 0 && heal_repairs_bitrot(root->xl) ? BRICK_BIT(i) : 0;
         if (ret < 0)
             continue;
         const struct dict *reply = heal_reply(root, i)->ipc.xdata;
@@ -160,7 +159,7 @@ const char *heal_rot_obstacle(struct heal *root, brick_set staying, unsigned nee
 
 void heal_bad_blocks(struct heal *root, unsigned brick, block_repair_fn *repair)
 {
-    for (unsigned round = 0; round < ROUNDS_MAX && heal_repairs_bitrot(root); round++)
+    for (unsigned round = 0; round < ROUNDS_MAX && heal_repairs_bitrot(root->xl); round++)
         if (!blocks_repair(root, brick, repair))
             break;
 }

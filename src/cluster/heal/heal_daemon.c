@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Schedules self-heal. In the heal daemon one fiber per set sweeps the indexes of this
  * server's bricks: at once when a brick returns or on request, and otherwise every few seconds.
- * A second one looks after the bricks' standings. */
+ * A second one looks after the bricks' standings, and a third answers the reads that they hold. */
 #include "cluster/heal/heal_daemon.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
+#include "cluster/heal/heal_blocks.h"
 #include "cluster/sideline.h"
 #include "core/env.h"
 #include "graph/gate.h"
@@ -20,6 +21,7 @@ enum {
     IDLE_FACTOR = 20, /* sweeps that achieve nothing take at most this fraction of the time */
     STANDING_POLL_MS = 2000,
     FILL_POLL_MS = 250,
+    HELD_POLL_MS = 1000,
 };
 
 struct sweep {
@@ -245,6 +247,21 @@ static void filler_run(void *arg)
     fiber_ended(healer);
 }
 
+/* A brick that finds a doubtful block ends the rest. */
+static void answerer_run(void *arg)
+{
+    struct healer *healer = arg;
+    struct held_reads held = { 0 };
+
+    await_graph(healer);
+    while (!healer->is_stopping) {
+        if (healer->rest.is_resting || !heal_repairs_bitrot(healer->xl) ||
+            !heal_held_reads(healer, &held))
+            healer_pause(healer, HELD_POLL_MS * NS_PER_MS, &(bool){ false });
+    }
+    fiber_ended(healer);
+}
+
 static void healer_run(void *arg)
 {
     struct healer *healer = arg;
@@ -315,6 +332,10 @@ int healer_start(struct healer *healer)
     HOLD(&healer->mutex);
     int ret = fiber_start("healer", healer_run, healer);
     healer->fibers += ret == 0;
+    if (ret == 0) {
+        ret = fiber_start("answerer", answerer_run, healer);
+        healer->fibers += ret == 0;
+    }
     if (ret < 0 || !healer->ops->fill)
         return ret;
     ret = fiber_start("filler", filler_run, healer);

@@ -114,7 +114,7 @@ struct heal_ops {
 struct heal_rest {
     _Atomic bool is_resting;
     _Atomic uint64_t busy_ns; /* the latest sign of work */
-    brick_set own;            /* as of the latest sweep */
+    _Atomic brick_set own;    /* as of the latest sweep */
     uint64_t ask_all_ns;
     unsigned long long jobs; /* the healer's count when all bricks were asked */
 };

@@ -393,7 +393,7 @@ static bool needs_check(const struct heal *heal, const struct disperse_burst *bu
 
     for_each_brick(i, sinks) {
         const bool is_old = !(survey->of[i].version[PART_CONTENTS] & VERSION_HEALING);
-        if (survey->of[i].length > 0 && (!has_spare || (is_old && heal_repairs_bitrot(heal))))
+        if (survey->of[i].length > 0 && (!has_spare || (is_old && heal_repairs_bitrot(heal->xl))))
             return true;
     }
     return false;

@@ -159,7 +159,7 @@ int settled_read(struct replicate *rep, const struct call *call, brick_set sourc
     struct reading reading = { in, in->offset + size, data, .stat = &out->stat };
     int ret = data ? spans_read(&reading, &view, sources) : -ENOMEM;
 
-    if (ret >= 0 && reading.has_unconfirmed)
+    if (ret >= 0 && reading.has_unconfirmed && call->pid != PID_REBALANCE) /* a move has the lock */
         ret = spans_read_and_store(rep, reading, ret);
     ret = MIN(ret, 0) ?: payload_alloc(&out->payload, (uint32_t)ret);
     if (ret < 0)

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A migration reads the first brick, and writes every copy on the target. So another brick of the
  * source must confirm each page. Copies also differ while a write is on its way, so a page that
- * none confirms is only noted at first. Once the file is frozen, the majority decides. */
+ * none confirms is only noted at first. Once the file is frozen, the majority decides.
+ * What no brick can return after a crash, the set settles as for a client. */
 #include "cluster/witnesses.h"
 #include "xlators/cluster/distribute/rebalance/migrate.h"
 
@@ -10,14 +11,26 @@ static struct xlator *source_brick_at(const struct migration *migration, unsigne
     return subvol_replicas(migration->source)->children[brick];
 }
 
-static int brick_read(const struct migration *migration, unsigned brick,
+static int child_read(const struct migration *migration, struct xlator *child,
                       const struct readv_args *in, struct readv_reply *out)
 {
     struct call call = migration->call;
 
     readv_reply_fini(out);
     *out = (struct readv_reply){ 0 };
-    return fop_readv(source_brick_at(migration, brick), &call, in, out);
+    return fop_readv(child, &call, in, out);
+}
+
+static int brick_read(const struct migration *migration, unsigned brick,
+                      const struct readv_args *in, struct readv_reply *out)
+{
+    return child_read(migration, source_brick_at(migration, brick), in, out);
+}
+
+static int set_read(const struct migration *migration, const struct readv_args *in,
+                    struct readv_reply *out)
+{
+    return child_read(migration, subvol_replicas(migration->source), in, out);
 }
 
 static void doubt(struct migration *migration, uint64_t start, uint64_t bytes)
@@ -33,7 +46,7 @@ static int majority_read(const struct migration *migration, const struct witness
     uint32_t pages = 1;
 
     if (!majority)
-        return witnesses_holding(witnesses, 0) ? -ENOTUNIQ : -EIO;
+        return witnesses_holding(witnesses, 0) ? -ENOTUNIQ : set_read(migration, &in, out);
     const unsigned brick = bricks_first(majority);
     while (witnesses_majority(witnesses, pages) & BRICK_BIT(brick))
         pages++;
@@ -56,7 +69,8 @@ static int dispute_settle(struct migration *migration, struct witnesses *witness
         return majority_read(migration, witnesses, *in, out);
     if (result < 0) {
         doubt(migration, in->offset, in->size);
-        return brick_read(migration, 1, in, out);
+        result = brick_read(migration, 1, in, out);
+        return result == -EIO ? set_read(migration, in, out) : result;
     }
     for (int page = 0;
          (page = witnesses_find_dispute(witnesses, (uint32_t)page, &out->payload, 1)) >= 0; page++)

@@ -27,7 +27,7 @@ void small_files_begin(struct heal *dir, struct small_files *files)
                            marks_demoted(&replica_job(dir)->changelog, MARK_ENTRY);
     /* A size that a disk has changed would go unnoticed on a single source. */
     const bool has_witness = bricks_count(cluster->data_bricks & ~sink) > 1 ||
-                             !heal_repairs_bitrot(dir);
+                             !heal_repairs_bitrot(dir->xl);
 
     files->sink = files->count = 0;
     if (bricks_count(sink) != 1 || sink != cluster->unfilled || dir->mortar != dir->settings.all ||
