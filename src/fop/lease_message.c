@@ -23,7 +23,7 @@ int lease_message_decode(const void *data, size_t bytes, struct lease_message *r
     if (bytes != sizeof(message))
         return -EBADMSG;
     memcpy(&message, data, sizeof(message));
-    if (message.type < MESSAGE_HELLO || message.type > MESSAGE_TABLE ||
+    if (message.type < MESSAGE_HELLO || message.type > MESSAGE_LATE_SUMS ||
         (message.rights > RIGHTS_KNOWN && message.rights != RIGHTS_INHERITED_LOCK_FILE) ||
         message.fd_number < 0)
         return -EBADMSG;

@@ -24,6 +24,7 @@ enum lease_message_type {
     MESSAGE_RECALL,    /* brick: id */
     MESSAGE_RETURN,    /* client: id; or LEASE_ID_UNLOCKED, token, and the gfid as uuid */
     MESSAGE_TABLE,     /* brick, before a GRANT: id; carries the file's table of checksums */
+    MESSAGE_LATE_SUMS, /* brick, after that: id; carries fop/late_sums.h */
 };
 
 enum {
@@ -60,7 +61,10 @@ struct lease_message {
     gfid_t uuid;
     union {
         struct lease_times times;
-        uint32_t token; /* of a mount, see lease_token_offset; or 0 */
+        struct {
+            uint32_t token;           /* of a mount, see lease_token_offset; or 0 */
+            uint32_t reads_late_sums; /* of a request; without it, no lease has a table */
+        };
     };
 };
 static_assert(sizeof(struct lease_message) == 120, "wire size");

@@ -83,6 +83,10 @@ must_check int census_trim(struct census *census, struct inode *inode, uint64_t 
 must_check int census_change_begin(struct census *census, struct call *call, enum fop op,
                                    const void *args);
 void census_change_end(struct census *census) nowait;
+/* During a change: it takes one more census_change_end to end it. */
+void census_change_prolong(struct census *census) nowait;
+/* Whether a snapshot is about to wait for the running changes, or is being taken. */
+bool census_awaits_snapshot(struct census *census) nowait;
 /* After a translator may have changed an inode or its checksums directly on the disk. */
 void census_note_change(struct census *census, const gfid_t *gfid, bool has_new_data) nowait;
 

@@ -26,16 +26,21 @@ CHANGES = {
 }
 
 
-def waits(volume):
+def dumped(volume, key):
+    """The sum over the bricks."""
     volume.gluster("statedump")
     counts = []
     for entry in (one for server in volume.clinic.pool
                   for one in os.scandir(server.run_dir + "/gluster")):
         if ".dump." in entry.name:
-            counts += re.findall(rb"changes-that-synced=(\d+)", rot.read(entry.path))
+            counts += re.findall(key.encode() + rb"=(\d+)", rot.read(entry.path))
             os.unlink(entry.path)
     volume.test.equal(len(counts), len(volume.bricks), "bricks that count")
     return sum(map(int, counts))
+
+
+def waits(volume):
+    return dumped(volume, "changes-that-synced")
 
 
 def check_changes(test, volume):

@@ -2,8 +2,12 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """With checksums, clients on the brick's host read without the brick, and get no damaged byte."""
 import errno
+import mmap
 import os
+import pathlib
 import random
+import re
+import time
 
 import support
 from support import FILE_BYTES, harness, stopped
@@ -64,6 +68,43 @@ def a_dropped_table_confirms_nothing(test, volume):
     test.equal(holder.call("read", 4096), -errno.EIO, "a block whose write the disk has lost")
 
 
+def checksums_count_before_they_are_stored(test, volume):
+    """The brick stands still from just after the write, so that its table has the old checksum."""
+    enable(volume)
+    holder, page = volume.holder().lease(os.O_RDONLY), mmap.mmap(-1, 4096)
+    file = volume.open(volume.remote, os.O_RDWR | os.O_DIRECT)
+    pid = volume.brick_pid()
+    for letter in b"a", b"b":
+        page[:] = letter * 4096
+        os.pwrite(file.fileno(), page, 0)
+    with stopped(pid):
+        spoil(volume, b"a" * 4096, 0)
+        holder.send("read", 4096)
+        time.sleep(0.3)
+    test.equal(holder.receive(), -errno.EIO, "a block whose write the disk has lost")
+    for letter in b"c", b"d", b"e":
+        page[:] = letter * 4096
+        os.pwrite(file.fileno(), page, 8192)
+    with stopped(pid):
+        test.equal(holder.call("read", 8192, 4096), TEXT[4096:8192] + "e" * 4096,
+                   "a new block, without the brick")
+
+
+def reads_into_one_buffer_are_not_repeated(test, volume):
+    def served_bytes():
+        counts = pathlib.Path(f"/proc/{volume.brick_pid()}/io").read_text(encoding="ascii")
+        return int(re.search(r"(?m)^read_bytes: (\d+)", counts)[1])
+
+    enable(volume)
+    for size in 4096, 65536:
+        before = served_bytes()
+        volume.server.run(["qemu-img", "bench", "-f", "raw", "-t", "none", "-d", "16", "-c", "4000",
+                           "-s", str(size), f"gluster://{volume.server.address}/{volume.name}/f"],
+                          env={"LD_LIBRARY_PATH": os.path.dirname(support.volumes.library("ours"))})
+        served = (served_bytes() - before) // size
+        test.check(served <= 40, f"{served} of 4,000 reads of {size} bytes went through the brick")
+
+
 def leases_from_before_the_checksums_are_recalled(test, volume):
     holder = volume.holder().lease(os.O_RDONLY)
     volume.command("bitrot", "enable")
@@ -103,6 +144,8 @@ def another_replica_has_the_block(test, volume):
 support.main([
     libgfapi_checks_what_it_reads,
     a_dropped_table_confirms_nothing,
+    checksums_count_before_they_are_stored,
+    reads_into_one_buffer_are_not_repeated,
     leases_from_before_the_checksums_are_recalled,
     a_mount_gets_only_a_read_lease,
     another_replica_has_the_block,

@@ -6,7 +6,9 @@
 #include <stdlib.h>
 
 #include "core/env_local.h"
+#include "core/env_shared.h"
 #include "core/sync.h"
+#include "fop/late_sums.h"
 
 #define GRANT_TIMEOUT_NS (2 * NS_PER_S)
 /* A process that was stopped must notice a recall or the brick's end before it resumes I/O. */
@@ -66,6 +68,7 @@ static void close_descriptor(void *arg)
         env_close(fd);
     if (table >= 0)
         env_close(table);
+    env_shared_unmap(lease->late_sums, sizeof(*lease->late_sums));
 }
 
 void held_lease_unref(struct held_lease *lease)
@@ -136,6 +139,9 @@ static int receive_one(struct lease_channel *channel, struct held_lease **ret_re
         lease->table = TAKE_FD(fd);
         lease->has_table = true;
         lease_count++;
+    } else if (message.type == MESSAGE_LATE_SUMS && !lease->is_answered && !lease->has_late_sums) {
+        lease->late_sums = env_shared_view(fd, sizeof(*lease->late_sums));
+        lease->has_late_sums = true;
     } else if (message.type == MESSAGE_GRANT && !lease->is_answered) {
         lease->fd = TAKE_FD(fd);
         lease->rights = message.rights;
@@ -294,7 +300,8 @@ static bool wait_granted(struct held_lease *lease)
     while (ret == 0 && !lease->is_answered && lease->channel->is_connected)
         ret = fcond_wait_until(&changed, &mutex, "descriptor lease", until_ns);
     lease->is_answered = true; /* a late grant is discarded */
-    return lease->fd >= 0 && (!lease->has_table || lease->table >= 0);
+    return lease->fd >= 0 && (!lease->has_table || lease->table >= 0) &&
+           (!lease->has_late_sums || lease->late_sums);
 }
 
 struct held_lease *held_lease_request(const struct lease_request *request)
@@ -310,6 +317,7 @@ struct held_lease *held_lease_request(const struct lease_request *request)
         .fd_number = request->fd_number,
         .uuid = request->gfid,
         .token = request->rights & BYPASS_PINNED ? request->token : LEASE_TOKEN_CHECKS,
+        .reads_late_sums = true,
     };
     channel_send(lease->channel, &message);
     return wait_granted(lease) ? TAKE(lease) : NULL;

@@ -11,6 +11,7 @@
 
 #define LEASE_IDLE_NS (5 * NS_PER_S) /* an anonymous lease that is unused for so long goes back */
 
+struct late_sums;
 struct lease_channel;
 
 struct held_lease {
@@ -19,6 +20,8 @@ struct held_lease {
     unsigned rights; /* enum bypass */
     bool has_table;  /* see lease_sums.h */
     int table;       /* -1 if it has not arrived */
+    bool has_late_sums;
+    const struct late_sums *late_sums; /* NULL if they have not arrived */
     gfid_t gfid;
     struct lease_times times;
     _Atomic int64_t written_ns; /* wall clock; see lease_io.h */

@@ -18,14 +18,21 @@ struct lease_query {
     struct iatt stat; /* with is_part: of the whole file */
 };
 
+/* New descriptors, or -1 if the file needs no check. */
+struct lent_sums {
+    int table;
+    int late; /* fop/late_sums.h */
+};
+
 struct lease_ops {
     /* Adds a copy of `wanted` to the lease table and returns a new descriptor for the open file,
      * which the caller passes on and closes. is_confined: see env_reopen_read_only. */
     int (*lend)(struct xlator *xl, struct fd *fd, const struct lease_entry *wanted,
                 bool is_confined, struct lease_times *ret_times);
-    /* Of a translator that checks reads: a new descriptor of the table against which the holder
-     * must check its own, or -1 if the file needs none. -EPERM: it must get no lease. */
-    int (*lend_sums)(struct xlator *xl, struct inode *inode, bool is_confined, int *ret_table);
+    /* Of a translator that checks reads: what the holder must check its own against. The caller
+     * closes it, also after a failure. -EPERM: it must get no lease. */
+    int (*lend_sums)(struct xlator *xl, struct inode *inode, bool is_confined,
+                     struct lent_sums *ret_sums);
     /* A reference to a lease that is already held, or NULL. It is asked of the leaf, or of the
      * first translator that allows no bypass. */
     struct held_lease *(*find)(struct xlator *xl, struct fd *fd, struct lease_query *query);

@@ -6,6 +6,7 @@
 #include "core/env_fs_sums.h"
 #include "core/env_local.h"
 #include "fop/bitrot.h"
+#include "fop/late_sums.h"
 
 enum {
     COMPARED_BLOCKS = 256
@@ -18,8 +19,8 @@ uint32_t lease_read_unit(const struct held_lease *lease)
 
 /* Blocks beyond the table's end are holes, unless the brick has dropped the table: that empties
  * it. */
-static bool sums_fetch(struct held_lease *lease, uint64_t first, size_t count, bool may_wait,
-                       uint32_t *ret_sums)
+static bool table_fetch(struct held_lease *lease, uint64_t first, size_t count, bool may_wait,
+                        uint32_t *ret_sums)
 {
     const struct iovec iov = { ret_sums, count * sizeof(*ret_sums) };
     const uint64_t offset = first * sizeof(*ret_sums);
@@ -37,6 +38,26 @@ static bool sums_fetch(struct held_lease *lease, uint64_t first, size_t count, b
     }
     memset((char *)ret_sums + bytes, 0, iov.iov_len - (size_t)bytes);
     return offset + (uint64_t)bytes >= (uint64_t)st.st_size;
+}
+
+/* In the table's byte order. A late sum that is gone when we look is in the table by then. */
+static bool sums_fetch(struct held_lease *lease, uint64_t first, size_t count, bool may_wait,
+                       uint32_t *ret_sums)
+{
+    const struct late_file file = late_file_of(&lease->gfid);
+    const bool has_late = lease->late_sums && lease->late_sums->count > 0;
+    uint32_t late[COMPARED_BLOCKS];
+    bool is_late[COMPARED_BLOCKS];
+    size_t found = 0;
+
+    for (size_t i = 0; has_late && i < count; i++)
+        found += is_late[i] = late_sum_find(lease->late_sums, &file, first + i, &late[i]);
+    if (found < count && !table_fetch(lease, first, count, may_wait, ret_sums))
+        return false;
+    for (size_t i = 0; found > 0 && i < count; i++)
+        if (is_late[i])
+            ret_sums[i] = htobe32(late[i]);
+    return true;
 }
 
 struct cursor {

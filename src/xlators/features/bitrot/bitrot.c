@@ -14,6 +14,7 @@
 #include "core/env_fs.h"
 #include "core/env_fs_sums.h"
 #include "fop/bitrot_compare.h"
+#include "fop/bitrot_held.h"
 #include "fop/call_victim.h"
 #include "fop/fop_codec.h"
 #include "fop/path_xattrs.h"
@@ -59,7 +60,8 @@ static int command_serve(struct bitrot *bitrot, const struct call *call, const s
         return -EPERM;
     switch (in->op) {
     case BITROT_LIST:
-        return serve_list(bitrot, out);
+        return dict_get(in->xdata, BITROT_HELD_WAIT_KEY) ? held_reads_serve(bitrot, in, out)
+                                                         : serve_list(bitrot, out);
     case BITROT_CHANGED:
         return changed_serve(bitrot, in, out);
     case BITROT_DIGESTS:
@@ -123,6 +125,8 @@ static int removal_serve(struct bitrot *bitrot, struct call *call, enum fop op,
     const char *name = op == FOP_RENAME ? in->rename.newname : in->unlink.name;
     struct removal removal = { .outer = call->victim };
 
+    if (call->pid < 0) /* the quarantine may keep the file, with a copy of its table */
+        late_store_all(bitrot);
     if (parent && name) {
         removal.hook = (struct call_victim){ &parent->gfid, name, victim_note };
         call->victim = &removal.hook;
@@ -229,6 +233,7 @@ static void wake(struct bitrot *bitrot)
     HOLD(&bitrot->mutex);
 
     fcond_wake_all(&bitrot->changed);
+    fcond_wake_all(&bitrot->held_changed);
 }
 
 static int bitrot_ask(struct xlator *xl, const char *what, const struct json_t *request,
@@ -250,10 +255,12 @@ static int bitrot_ask(struct xlator *xl, const char *what, const struct json_t *
 
 static void bitrot_dump(struct xlator *xl, struct dump *dump)
 {
-    const struct bitrot *bitrot = xl->state;
+    struct bitrot *bitrot = xl->state;
 
-    if (bitrot->is_on)
-        dump_value(dump, "changes-that-synced", "%" PRIu64, (uint64_t)bitrot->delayed);
+    if (!bitrot->is_on)
+        return;
+    dump_value(dump, "changes-that-synced", "%" PRIu64, (uint64_t)bitrot->delayed);
+    dump_value(dump, "late-sums", "%" PRIu64, late_added(&bitrot->late));
 }
 
 /* --- life ------------------------------------------------------------------------------------- */
@@ -288,6 +295,8 @@ static int bitrot_init(struct xlator *xl)
     bitrot->unfiled = map_of(SPAN_BLOCKS);
     pthread_mutex_init(&bitrot->mutex, NULL);
     fcond_init(&bitrot->changed);
+    fcond_init(&bitrot->held_changed);
+    late_home_init(&bitrot->late);
     pacer_init(&bitrot->pacer);
     fgroup_init(&bitrot->fibers, 0);
     return 0;
@@ -357,6 +366,7 @@ static void work_begin(void *arg)
         return;
     if (fgroup_start(&bitrot->fibers, "scrubber", scrubber_run, bitrot) < 0)
         log_error(bitrot->xl, -ENOMEM, "cannot start the scrubber");
+    (void)fgroup_start(&bitrot->fibers, "late sums", late_run, bitrot); /* or none is late */
     closer_run(bitrot);
 }
 
@@ -416,6 +426,7 @@ static void bitrot_stop(struct xlator *xl)
 
     bitrot->is_stopping = true;
     wake(bitrot);
+    late_wake(&bitrot->late);
     fgroup_wait(&bitrot->fibers, NULL, NULL);
     if (bitrot->home.dir >= 0)
         hop(pool_default(), close_hop, bitrot);
@@ -436,6 +447,7 @@ static void bitrot_fini(struct xlator *xl)
     map_clear(&bitrot->busy, NULL);
     map_clear(&bitrot->unfiled, NULL);
     bounds_clear(bitrot);
+    late_home_fini(&bitrot->late);
     pacer_fini(&bitrot->pacer);
     fgroup_fini(&bitrot->fibers);
     pthread_mutex_destroy(&bitrot->mutex);

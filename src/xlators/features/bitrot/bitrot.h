@@ -11,8 +11,13 @@
 #include "graph/written.h"
 #include "job/job.h"
 #include "job/pacer.h"
+#include "xlators/features/bitrot/late.h"
 
 struct json_t;
+
+enum {
+    TABLE_PAGE_SUMS = 1024
+};
 
 /* What all files of a brick share. */
 struct sums_home {
@@ -53,6 +58,7 @@ struct watched {
     bool has_anchor; /* otherwise `anchor` covers nothing */
     struct sums_anchor anchor;
     int table;
+    struct late_log late;
     struct old_table old;
     bool is_read_only; /* the disk was, when a table was opened */
     bool has_foreign;  /* GlusterFS's xattrs */
@@ -108,6 +114,7 @@ struct bitrot {
     struct census *census;
     _Atomic bool is_inserted; /* every write passes through it */
     struct sums_home home;
+    struct late_home late;
     _Atomic int bad_dir;                /* the marks of each damaged file */
     _Atomic uint64_t bad_notes;         /* counts additions to bad_dir, from 1 */
     _Atomic uint64_t bad_notes_cleared; /* its value when bad_dir was last found empty */
@@ -129,7 +136,11 @@ struct bitrot {
     struct map bounds;  /* gfid: struct range_map, outside of which a doubted file is sound */
     struct map unfiled; /* struct bitrot_span, in the host's byte order: marks without room */
     struct progress progress;
-    bool needs_scan; /* files may be open or lack checksums that are not in the queue */
+    LIST_HEAD(, held) held; /* reads that wait for the heal daemon, newest first */
+    struct fcond held_changed;
+    uint64_t held_count;
+    bool lacks_answers; /* none has asked since a read waited in vain */
+    bool needs_scan;    /* files may be open or lack checksums that are not in the queue */
     bool is_scanning, is_closing;
     uint64_t stopped_s;   /* when this process last left a scrub unfinished */
     uint32_t comparisons; /* that this process has begun */
@@ -170,6 +181,7 @@ struct file {
     bool was_written; /* its data or size has been repaired */
     bool is_growing;  /* by a write */
     bool has_synced;  /* to open it */
+    bool leaves_late; /* the lock of some blocks does not store their late sums */
 };
 
 #define WHOLE_FILE 0, UINT64_MAX, false
@@ -202,7 +214,7 @@ void watched_free(struct bitrot *bitrot, struct watched *watched) nowait;
 /* --- sums.c: on a worker, and under the whole lock unless it says otherwise ------------------- */
 
 must_check int state_load(struct file *file);
-void tables_close(struct sums_home *home, struct watched *state) nowait;
+void tables_close(struct bitrot *bitrot, struct watched *state) nowait;
 /* Stores it, and makes it the state's. */
 must_check int anchor_store(struct file *file, struct sums_anchor anchor);
 /* Removes all checksums, durably. */
@@ -236,6 +248,10 @@ static inline bool may_bound_doubt(const struct watched *state)
 }
 /* After a failure that may have left checksums stale. It needs any lock. */
 void file_doubt(struct file *file);
+/* The same on a fiber, without a lock. */
+void inode_doubt(struct bitrot *bitrot, struct inode *inode);
+/* The same in memory alone. */
+void state_doubt(struct bitrot *bitrot, struct watched *state, const gfid_t *gfid) nowait;
 must_check int table_create(struct file *file);
 /* Removes the tables that the anchor does not need. */
 void tables_drop_unused(struct file *file);
@@ -243,6 +259,8 @@ void tables_drop_unused(struct file *file);
  * on a fiber. */
 must_check int sums_put(struct file *file, uint64_t first, size_t count, const uint32_t *sums);
 must_check int sums_zero(struct file *file, uint64_t first, uint64_t end);
+/* Reserves the table's space for these blocks. It needs the whole lock unless there is a table. */
+must_check int sums_reserve(struct file *file, uint64_t first, uint64_t end);
 /* The first block in that range whose checksum says that it has data, or its end. Any lock. */
 uint64_t sums_find(const struct watched *state, uint64_t first, uint64_t end);
 
@@ -348,6 +366,14 @@ must_check int range_verify(struct bitrot *bitrot, struct inode *inode, uint64_t
 fop_readv_fn bitrot_readv;
 fop_rchecksum_fn bitrot_rchecksum;
 fop_lookup_fn bitrot_lookup;
+
+/* --- held.c ----------------------------------------------------------------------------------- */
+
+/* Replaces these bytes of one span by what the set has there. -EIO: it has not said. */
+must_check int held_read_await(struct bitrot *bitrot, struct call *call, const gfid_t *gfid,
+                               uint64_t offset, size_t bytes, uint8_t *data);
+must_check int held_reads_serve(struct bitrot *bitrot, const struct ipc_args *in,
+                                struct ipc_reply *out);
 
 /* --- holes.c, size.c -------------------------------------------------------------------------- */
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Keeps the checksums in step with changes. A write's are computed from its payload, and stored
  * before it runs, so a disk that has no room for them refuses it. A block that it covers only in
- * part is read first. If that block fails, the write goes ahead and leaves it without a sum. */
+ * part is read first. If that block fails, the write goes ahead and leaves it without a sum.
+ * A small overwrite of whole blocks reads no table, and leaves its sums to late.c. */
 #include <errno.h>
 #include <fcntl.h>
 
@@ -43,13 +44,13 @@ struct change {
     enum change_kind kind;
     struct extent extent;
     const struct writev_args *write;
-    bool appends;
+    bool appends, is_zero_fill;
     bool needs_good_edges; /* geo-replication sends the whole block after a refusal */
     enum scope scope;
     uint64_t first, end; /* the blocks with checksums that it touches */
     struct edge edges[2];
     unsigned edge_count;
-    uint32_t *before, *after; /* of a write's blocks */
+    uint32_t *before, *after; /* of a write's blocks; no `before`: the table still has those */
     bool has_put_sums;        /* `result` tells how that went */
     int result;
     uint64_t done; /* bytes that it has certainly changed */
@@ -301,6 +302,20 @@ static int change_plan(struct change *change)
     return ret;
 }
 
+static bool reserves(const struct change *change)
+{
+    return change->kind == CHANGE_ALLOCATE || change->is_zero_fill;
+}
+
+/* Or a full disk would refuse the writes for which the space was reserved. */
+static int table_reserve(struct file *file, void *arg)
+{
+    const struct change *change = arg;
+
+    return sums_reserve(file, change->extent.start / SUM_BLOCK_BYTES,
+                        blocks_up_to(MIN(change->extent.end, INT64_MAX)));
+}
+
 /* A new file's anchor is first stored with the checksums of its first write. Returns whether that
  * has worked; otherwise nothing has changed. */
 static bool first_sums_put(struct change *change)
@@ -421,7 +436,7 @@ static int span_read_back(struct change *change, uint64_t span, struct examined 
                                                                  : examined->found[index];
         const bool is_reached = change->kind != CHANGE_COPY ||
                                 may_have_torn(change, block, examined->data);
-        sums[i] = change->kind == CHANGE_WRITE ? change->before[block - change->first] : stored[i];
+        sums[i] = change->before ? change->before[block - change->first] : stored[i];
         if (found == sums[i] || !is_reached)
             continue;
         if (found != SUM_NONE && found == sum_intended(change, block, found)) {
@@ -529,6 +544,8 @@ static int change_finish(struct file *file, void *arg)
                            spans_up_to(change->extent.end));
     if (ret < 0)
         file_doubt(file);
+    if (reserves(change) && change->result >= 0)
+        change->result = table_reserve(file, change) ?: change->result;
     return 0;
 }
 
@@ -550,9 +567,7 @@ static void change_end(struct change *change, enum fop op, void *reply)
     } else if (change->kind == CHANGE_WRITE && is_complete(change) && !state->is_listed) {
         census_note_change(file->bitrot->census, &file->inode->gfid, false);
     } else if (file_run(file, change_finish, change) < 0) {
-        state->doubts++;
-        bounds_drop(file->bitrot, &file->inode->gfid);
-        state->is_doubted = state->anchor.run != SUMS_RUN_CLOSED;
+        state_doubt(file->bitrot, state, &file->inode->gfid);
         state->lacks_size = true;
     }
     state->changes++;
@@ -622,6 +637,55 @@ static bool new_file_write(struct change *change, struct call *call, void *reply
     return false;
 }
 
+static bool is_small_overwrite(const struct change *change)
+{
+    return change->write && !change->appends &&
+           (change->extent.start | change->extent.end) % SUM_BLOCK_BYTES == 0 &&
+           change->write->payload.bytes <= LATE_WRITE_BLOCKS_MAX * SUM_BLOCK_BYTES;
+}
+
+static int doubted_sums_put(struct file *file, void *change)
+{
+    if (write_sums_put(file, change) < 0)
+        file_doubt(file);
+    return 0;
+}
+
+/* Returns whether it has run. If not, the table is up to date for the locked blocks. */
+static bool overwrite_run(struct change *change, struct call *call, void *reply)
+{
+    struct file *file = &change->file;
+    struct watched *state = file->state;
+    uint32_t sums[LATE_WRITE_BLOCKS_MAX];
+
+    file->leaves_late = false;
+    change->first = change->extent.start / SUM_BLOCK_BYTES;
+    change->end = change->extent.end / SUM_BLOCK_BYTES;
+    if (change->scope != SCOPE_BLOCKS || !sums_has_table(&state->anchor) ||
+        state->anchor.covered != SUMS_COVER_ALL || change->extent.end > state->size ||
+        !late_admits(file, change->first, change->end) ||
+        census_regions_admit(file->bitrot->census, FOP_WRITEV, change->write) < 0) {
+        if (state->late.count > 0)
+            late_store(file->bitrot, state, file->lock.first, file->lock.end);
+        return false;
+    }
+    change->after = sums;
+    payload_hash(change);
+    state->changing++;
+    unsynced_note(state);
+    change->result = fop_writev(first_child(file->bitrot->xl), call, change->write, reply);
+    const bool is_written = change->result == (int)change->write->payload.bytes;
+    if (!is_written || !late_add(file, change->first, change->end, sums)) {
+        late_store(file->bitrot, state, change->first, change->end);
+        if (is_written && file_run(file, doubted_sums_put, change) < 0)
+            state_doubt(file->bitrot, state, &file->inode->gfid);
+    }
+    change_end(change, FOP_WRITEV, reply);
+    state->changing--;
+    change->after = NULL;
+    return true;
+}
+
 static int change_run(struct change *change, struct call *call, enum fop op, const void *args,
                       void *reply)
 {
@@ -630,7 +694,12 @@ static int change_run(struct change *change, struct call *call, enum fop op, con
 
     if (new_file_write(change, call, reply))
         return change->result;
-    int ret = change_enter(change) ?: change->has_put_sums ? 0 : change_plan(change);
+    file->leaves_late = is_small_overwrite(change);
+    int ret = change_enter(change);
+    if (ret == 0 && file->leaves_late && !change->has_put_sums &&
+        overwrite_run(change, call, reply))
+        return change->result;
+    ret = ret ?: change->has_put_sums ? 0 : change_plan(change);
     if (ret == -EAGAIN) {
         change->scope = SCOPE_FILE;
         ret = file_work(file, change_prepare, change) ?: change_plan(change);
@@ -644,6 +713,8 @@ static int change_run(struct change *change, struct call *call, enum fop op, con
         ret = file->state->anchor.is_inline ? file_run(file, write_sums_put, change)
                                             : census_regions_admit(file->bitrot->census, op, args)
                                                   ?: write_sums_put(file, change);
+    if (ret == 0 && change->write && change->scope == SCOPE_BLOCKS && change->first < change->end)
+        late_pages_note(file, change->first, change->end);
     change->result = ret < 0 ? ret : fop_call(child, call, op, args, reply);
     change_end(change, op, reply);
     file->state->changing--;
@@ -679,6 +750,7 @@ int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const v
                              .extent = written->extent,
                              .write = op == FOP_WRITEV ? args : NULL,
                              .appends = written->appends,
+                             .is_zero_fill = op == FOP_ZEROFILL,
                              .needs_good_edges = call->pid == PID_GSYNCD && !bitrot->has_copies };
     struct call admitted = *call;
 
@@ -700,21 +772,16 @@ int written_serve(struct bitrot *bitrot, struct call *call, enum fop op, const v
 
 /* --- syncs ------------------------------------------------------------------------------------ */
 
-static int doubt_raise(struct file *file, void *unused)
-{
-    (void)unused;
-    file_doubt(file);
-    return 0;
-}
-
 /* The kernel has dropped the pages that it could not write, but their checksums stay. */
 int bitrot_fsync(struct xlator *xl, struct call *call, const struct fsync_args *in,
                  struct fsync_reply *out)
 {
+    if (dict_get(in->xdata, QUARANTINE_KEY)) /* storage/posix copies the table */
+        late_store_all(xl->state);
     const int ret = fop_fsync(first_child(xl), call, in, out);
 
     if (ret == -EIO || ret == -ENOSPC || ret == -EDQUOT)
-        (void)inode_work(xl->state, in->fd->inode, doubt_raise, NULL);
+        inode_doubt(xl->state, in->fd->inode);
     if (ret >= 0)
         reply_correct(xl->state, FOP_FSYNC, out, false);
     return ret;

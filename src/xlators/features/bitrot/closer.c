@@ -148,7 +148,7 @@ static void closing_begin(struct bitrot *bitrot, struct closing *closing)
         scan_request(bitrot);
     }
     if (ret == -ENOENT && file.is_locked) { /* its inode may stay, and must not keep their space */
-        tables_close(&bitrot->home, file.state);
+        tables_close(bitrot, file.state);
         file.state->is_loaded = false;
     }
     if (ret == -ENOENT)

@@ -3,10 +3,12 @@
  * start of the file, and a span that fails its old checksum gets none that could match. */
 #include <errno.h>
 
+#include "core/env_extents.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 enum {
-    STEP_SPANS = 8 /* while the file is locked */
+    STEP_SPANS = 8, /* while the file is locked */
+    EXTENTS_AT_ONCE = 64,
 };
 
 bool file_needs_sums(const struct file *file)
@@ -33,6 +35,26 @@ static int span_convert(struct file *file, uint64_t span, struct examined *exami
     return ret ?: has_unreadable ? marks_put(file, span, examined->marks, true) : 0;
 }
 
+/* What the file has reserved must stay writable on a full disk. */
+static int reservations_cover(struct file *file, uint64_t first, uint64_t end)
+{
+    struct env_extent extents[EXTENTS_AT_ONCE];
+
+    while (first < end) {
+        const int count = env_extents(file->fd, first * SUM_BLOCK_BYTES, extents, EXTENTS_AT_ONCE);
+        if (count <= 0)
+            return count == -EOPNOTSUPP ? 0 : count;
+        for (const struct env_extent *at = extents; at < extents + count; at++) {
+            const uint64_t start = MAX(first, at->offset / SUM_BLOCK_BYTES);
+            first = MAX(start + 1, blocks_up_to(at->offset + at->bytes));
+            const int ret = at->is_written ? 0 : sums_reserve(file, start, MIN(first, end));
+            if (ret < 0)
+                return ret;
+        }
+    }
+    return 0;
+}
+
 /* Holes need no entry, so the table must have nothing that an interrupted step has left. */
 static int spans_convert(struct file *file, struct examined *examined, struct sums_anchor *anchor)
 {
@@ -40,6 +62,7 @@ static int spans_convert(struct file *file, struct examined *examined, struct su
     const uint64_t end = spans_up_to(state->size);
     uint32_t sums[STEP_SPANS * SPAN_BLOCKS];
     uint64_t first = MIN(anchor->covered / SPAN_BLOCKS, end);
+    const uint64_t was_covered = anchor->covered;
     size_t count = 0;
     int ret = anchor->covered ? env_ftruncate(state->table, anchor->covered * sizeof(*sums))
                               : table_create(file);
@@ -55,7 +78,8 @@ static int spans_convert(struct file *file, struct examined *examined, struct su
         sums[i] = htobe32(sums[i]);
     return ret
                ?: file_write_at(state->table, sums, count * SPAN_BLOCKS * sizeof(*sums),
-                                first * SPAN_BLOCKS * sizeof(*sums));
+                                first * SPAN_BLOCKS * sizeof(*sums))
+               ?: reservations_cover(file, was_covered, MIN(anchor->covered, INT64_MAX / SUM_BLOCK_BYTES));
 }
 
 /* The file is opened, because what is read may not be on disk yet. */

@@ -10,8 +10,7 @@
 #include "xlators/features/bitrot/bitrot.h"
 
 enum {
-    PAGE_SUMS = 1024,
-    PAGE_SPANS = PAGE_SUMS / SPAN_BLOCKS,
+    PAGE_SPANS = TABLE_PAGE_SUMS / SPAN_BLOCKS,
 };
 
 struct examined *examined_new(void)
@@ -62,7 +61,7 @@ void span_fetch(struct file *file, uint64_t span, struct examined *ret_span)
 static int page_replace(struct file *file, uint64_t span)
 {
     const uint64_t first = span - span % PAGE_SPANS, blocks = blocks_up_to(file->state->size);
-    uint32_t sums[PAGE_SUMS];
+    uint32_t sums[TABLE_PAGE_SUMS];
     uint8_t marks[SPAN_BLOCKS];
 
     if (!file->bitrot->has_copies || !file_is_all_mine(file) || file->state->wrong_size)
@@ -77,7 +76,7 @@ static int page_replace(struct file *file, uint64_t span)
         }
         ret = ret ?: marks_put(file, span, marks, false);
     }
-    return ret ?: marks_sync(file) ?: sums_put(file, first * SPAN_BLOCKS, PAGE_SUMS, sums);
+    return ret ?: marks_sync(file) ?: sums_put(file, first * SPAN_BLOCKS, TABLE_PAGE_SUMS, sums);
 }
 
 /* A block without a checksum gets that of its data. Returns the verdict of an earlier release. */

@@ -27,14 +27,17 @@ static int table_lend(struct file *file, void *arg)
 }
 
 static int bitrot_lend_sums(struct xlator *xl, struct inode *inode, bool is_confined,
-                            int *ret_table)
+                            struct lent_sums *ret_sums)
 {
     FILE_USE file = { .bitrot = xl->state, .inode = inode };
     struct table_loan loan = { is_confined, -1 };
-    const int ret = file_enter(&file, NO_BLOCK) ?: file_run(&file, table_lend, &loan);
+    /* First, because the lock stores those of the file's sums that it does not show. */
+    const int late = late_show(&file.bitrot->late);
+    const int ret = MIN(late, 0) ?: file_enter(&file, NO_BLOCK) ?: file_run(&file, table_lend, &loan);
 
-    *ret_table = ret < 0 ? -1 : loan.fd;
-    return ret;
+    *ret_sums = (struct lent_sums){ ret < 0 ? -1 : loan.fd,
+                                    ret < 0 || loan.fd < 0 ? -1 : env_dup(late) };
+    return ret ?: loan.fd < 0 ? 0 : MIN(ret_sums->late, 0);
 }
 
 const struct lease_ops bitrot_lease_ops = { .lend_sums = bitrot_lend_sums };

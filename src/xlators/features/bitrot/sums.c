@@ -16,10 +16,6 @@
 
 #define FOREIGN_XATTR "trusted.bit-rot.version"
 
-enum {
-    PAGE_SUMS = 1024
-};
-
 /* --- the anchor ------------------------------------------------------------------------------- */
 
 static void table_close(struct sums_home *home, int *fd)
@@ -36,16 +32,22 @@ static void table_drop(struct file *file, const char *suffix, int *fd)
     struct sums_home *home = &file->bitrot->home;
     char path[SUMS_PATH_SIZE];
 
+    assert(file->state->late.count == 0);
+    if (*fd >= 0)
+        late_pages_forget(&file->bitrot->late, &file->state->late);
     if (*fd >= 0 &&
         env_unlinkat(home->dir, sums_table_path(&file->inode->gfid, suffix, path), 0) == 0)
         (void)env_ftruncate(*fd, 0);
     table_close(home, fd);
 }
 
-void tables_close(struct sums_home *home, struct watched *state)
+void tables_close(struct bitrot *bitrot, struct watched *state)
 {
-    table_close(home, &state->table);
-    table_close(home, &state->old.fd);
+    assert(state->late.count == 0);
+    if (state->table >= 0)
+        late_pages_forget(&bitrot->late, &state->late);
+    table_close(&bitrot->home, &state->table);
+    table_close(&bitrot->home, &state->old.fd);
 }
 
 int anchor_store(struct file *file, struct sums_anchor anchor)
@@ -71,7 +73,7 @@ int anchor_store(struct file *file, struct sums_anchor anchor)
 
 static void anchor_forget(struct file *file)
 {
-    tables_close(&file->bitrot->home, file->state);
+    tables_close(file->bitrot, file->state);
     file->state->anchor = (struct sums_anchor){ 0 };
     file->state->has_anchor = false;
     file->state->is_doubted = false;
@@ -138,6 +140,13 @@ int anchor_open(struct file *file, bool is_durable)
     return ret;
 }
 
+void state_doubt(struct bitrot *bitrot, struct watched *state, const gfid_t *gfid)
+{
+    state->doubts++;
+    state->is_doubted = state->anchor.run != SUMS_RUN_CLOSED;
+    bounds_drop(bitrot, gfid);
+}
+
 /* The anchor stays open if this cannot be stored, so only the inode's eviction would lose it. */
 void file_doubt(struct file *file)
 {
@@ -146,12 +155,21 @@ void file_doubt(struct file *file)
 
     if (doubted.run == SUMS_RUN_CLOSED)
         return;
-    state->doubts++;
-    state->is_doubted = true;
-    bounds_drop(file->bitrot, &file->inode->gfid);
+    state_doubt(file->bitrot, state, &file->inode->gfid);
     doubted.run = SUMS_RUN_DOUBTED;
     (void)sums_anchor_write(file->fd, &doubted);
     closer_note(file->bitrot, &file->inode->gfid, false);
+}
+
+static int doubt_raise(struct file *file, void *)
+{
+    file_doubt(file);
+    return 0;
+}
+
+void inode_doubt(struct bitrot *bitrot, struct inode *inode)
+{
+    (void)inode_work(bitrot, inode, doubt_raise, NULL); /* it may be gone */
 }
 
 /* --- loading ---------------------------------------------------------------------------------- */
@@ -250,7 +268,7 @@ int state_load(struct file *file)
     struct sums_anchor anchor;
 
     assert(file_is_all_mine(file));
-    tables_close(home, state);
+    tables_close(file->bitrot, state);
     state->is_loaded = state->is_read_only = false;
     state->has_foreign = env_fgetxattr(file->fd, FOREIGN_XATTR, NULL, 0) > 0;
     const int ret = anchor_load(file, &anchor);
@@ -322,10 +340,10 @@ void tables_drop_unused(struct file *file)
 
 static int table_write(const struct file *file, uint64_t first, size_t count, const uint32_t *sums)
 {
-    uint32_t stored[PAGE_SUMS];
+    uint32_t stored[TABLE_PAGE_SUMS];
 
     for (size_t done = 0, part; done < count; done += part) {
-        part = MIN(count - done, PAGE_SUMS - (first + done) % PAGE_SUMS);
+        part = MIN(count - done, TABLE_PAGE_SUMS - (first + done) % TABLE_PAGE_SUMS);
         const struct iovec iov = { stored, part * sizeof(*stored) };
         for (size_t i = 0; i < part; i++)
             stored[i] = htobe32(sums[done + i]);
@@ -378,16 +396,30 @@ int sums_put(struct file *file, uint64_t first, size_t count, const uint32_t *su
     return table_promote(file) ?: table_write(file, first, count, sums);
 }
 
+/* A file system that cannot reserve has not done so for the data either. */
+int sums_reserve(struct file *file, uint64_t first, uint64_t end)
+{
+    const struct watched *state = file->state;
+
+    if (first >= end || (state->anchor.is_inline ? end < SPAN_BLOCKS : state->table < 0))
+        return 0;
+    const int ret = (state->anchor.is_inline ? table_promote(file) : 0)
+                        ?: env_fallocate(state->table, FALLOC_FL_KEEP_SIZE,
+                                         first * sizeof(uint32_t),
+                                         (end - first) * sizeof(uint32_t));
+    return ret == -EOPNOTSUPP ? 0 : ret;
+}
+
 /* What cannot be read counts as data. */
 static uint64_t covered_find(const struct watched *state, uint64_t first, uint64_t end)
 {
     const uint64_t stored_end = state->anchor.is_inline ? MIN(end, SPAN_BLOCKS) : end;
-    uint32_t sums[PAGE_SUMS];
+    uint32_t sums[TABLE_PAGE_SUMS];
 
     for (size_t count; first < stored_end; first += count) {
         if (!state->anchor.is_inline)
             first = MIN(sums_find_data(state->table, sizeof(*sums), first), end);
-        count = MIN(stored_end - first, PAGE_SUMS);
+        count = MIN(stored_end - first, TABLE_PAGE_SUMS);
         if (sums_read(&state->anchor, state->table, first, count, sums) < 0)
             return first;
         for (size_t i = 0; i < count; i++)
@@ -412,7 +444,7 @@ uint64_t sums_find(const struct watched *state, uint64_t first, uint64_t end)
 /* It takes no space that the table did not have. */
 int sums_zero(struct file *file, uint64_t first, uint64_t end)
 {
-    static const uint32_t zeros[PAGE_SUMS];
+    static const uint32_t zeros[TABLE_PAGE_SUMS];
     const struct watched *state = file->state;
     const bool has_table = sums_has_table(&state->anchor);
     struct stat st;
@@ -421,19 +453,21 @@ int sums_zero(struct file *file, uint64_t first, uint64_t end)
     if (ret < 0)
         return ret;
     unsynced_note(file->state);
+    if (has_table && end > first + TABLE_PAGE_SUMS)
+        late_pages_forget(&file->bitrot->late, &file->state->late);
     const uint64_t stored = has_table                 ? ((uint64_t)st.st_size + 3) / sizeof(*zeros)
                             : state->anchor.is_inline ? SPAN_BLOCKS
                                                       : 0;
     if (has_table && end == UINT64_MAX)
         return first < stored ? env_ftruncate(state->table, first * sizeof(*zeros)) : 0;
     end = MIN(MIN(end, stored), state->anchor.covered);
-    if (has_table && end > first + PAGE_SUMS &&
+    if (has_table && end > first + TABLE_PAGE_SUMS &&
         env_fallocate(state->table, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
                       first * sizeof(*zeros), (end - first) * sizeof(*zeros)) == 0)
         return 0;
     for (size_t count; ret == 0 && first < end && (first = covered_find(state, first, end)) < end;
          first += count) {
-        count = MIN(end - first, PAGE_SUMS - first % PAGE_SUMS);
+        count = MIN(end - first, TABLE_PAGE_SUMS - first % TABLE_PAGE_SUMS);
         ret = sums_put(file, first, count, zeros);
     }
     return ret;

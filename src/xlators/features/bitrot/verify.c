@@ -6,6 +6,7 @@
 
 #include "core/env_fs.h"
 #include "fop/payload_cut.h"
+#include "graph/client.h"
 #include "xlators/features/bitrot/bitrot.h"
 
 #define LOOKUP_CONTENT_KEY "glusterfs.content"
@@ -238,7 +239,8 @@ struct examined_read {
     uint8_t *data;
     struct writer reports;
     uint64_t size;
-    bool has_failed;
+    bool has_bad;
+    bool is_doubtful[PAYLOAD_BYTES_MAX / SPAN_BYTES + 1]; /* its spans */
 };
 
 static int read_examine(struct file *file, void *arg)
@@ -258,12 +260,31 @@ static int read_examine(struct file *file, void *arg)
         memcpy(read->data + (at - start), examined->data + at % SPAN_BYTES, next - at);
         for (uint64_t block = at / SUM_BLOCK_BYTES; block < blocks_up_to(next); block++) {
             const struct block_report report = examined->report[block % SPAN_BLOCKS];
-            read->has_failed |= report.verdict != BLOCK_GOOD;
+            read->has_bad |= report.verdict >= BLOCK_BAD;
+            read->is_doubtful[span - start / SPAN_BYTES] |= report.verdict == BLOCK_DOUBTFUL;
             writer_u32(&read->reports, report.verdict);
             writer_u32(&read->reports, report.sum);
         }
     }
     return examined && writer_ok(&read->reports) ? 0 : -ENOMEM;
+}
+
+/* Mortar's clients settle doubtful blocks themselves, after -EIO from every copy. */
+static int doubts_settle(struct file *file, struct call *call, const struct examined_read *read,
+                         uint64_t end)
+{
+    const uint64_t start = read->in->offset;
+    int ret = read->has_bad ? -EIO : 0;
+
+    for (uint64_t at = start, next; ret == 0 && at < end; at = next) {
+        next = MIN(end, at - at % SPAN_BYTES + SPAN_BYTES);
+        if (read->is_doubtful[at / SPAN_BYTES - start / SPAN_BYTES])
+            ret = client_is_glusterfs(call->client)
+                      ? held_read_await(file->bitrot, call, &file->inode->gfid, at, next - at,
+                                        read->data + (at - start))
+                      : -EIO;
+    }
+    return ret;
 }
 
 /* A read of no bytes checks the descriptor, and gets the attributes. */
@@ -288,10 +309,9 @@ static int examined_read(struct file *file, struct call *call, const struct read
                          : -ENOMEM;
     }
     writer_fini(&read.reports);
-    ret = ret
-              ?: read.has_failed && !is_as_stored
-                 ? -EIO
-                 : payload_alloc(&out->payload, (uint32_t)(end - in->offset));
+    if (ret == 0 && !is_as_stored)
+        ret = doubts_settle(file, call, &read, end);
+    ret = ret ?: payload_alloc(&out->payload, (uint32_t)(end - in->offset));
     if (ret < 0)
         return ret;
     payload_copy_in(&out->payload, data);

@@ -8,7 +8,8 @@
 void watched_free(struct bitrot *bitrot, struct watched *watched)
 {
     assert(TAILQ_EMPTY(&watched->locks));
-    tables_close(&bitrot->home, watched);
+    tables_close(bitrot, watched);
+    late_log_fini(&watched->late);
     pthread_mutex_destroy(&watched->mutex);
     free(watched);
 }
@@ -23,6 +24,7 @@ static struct watched *watched_of(struct bitrot *bitrot, struct inode *inode)
     pthread_mutex_init(&made->mutex, NULL);
     fcond_init(&made->unlocked);
     TAILQ_INIT(&made->locks);
+    late_log_init(&made->late);
     made->table = made->old.fd = -1;
     stored = slot_add(&inode->slots, bitrot->xl, made);
     if (stored != made)
@@ -40,6 +42,16 @@ static bool is_blocked_locked(const struct watched *state, const struct block_lo
     return false;
 }
 
+static void lock_await(struct watched *state, struct block_lock *lock)
+{
+    HOLD(&state->mutex);
+
+    TAILQ_INSERT_TAIL(&state->locks, lock, link);
+    while (is_blocked_locked(state, lock))
+        fcond_wait(&state->unlocked, &state->mutex, "blocks with checksums");
+}
+
+/* Afterwards the table has the sums of these blocks; for NO_BLOCK, of all finished writes. */
 static int file_lock(struct file *file, uint64_t first, uint64_t end, bool is_shared)
 {
     struct watched *state = file->state = file->state ?: watched_of(file->bitrot, file->inode);
@@ -48,11 +60,10 @@ static int file_lock(struct file *file, uint64_t first, uint64_t end, bool is_sh
     if (!state)
         return -ENOMEM;
     file->lock = (struct block_lock){ .first = first, .end = end, .is_shared = is_shared };
-    HOLD(&state->mutex);
-    TAILQ_INSERT_TAIL(&state->locks, &file->lock, link);
-    while (is_blocked_locked(state, &file->lock))
-        fcond_wait(&state->unlocked, &state->mutex, "blocks with checksums");
+    lock_await(state, &file->lock);
     file->is_locked = true;
+    if (state->late.count > 0 && (!file->leaves_late || end == UINT64_MAX))
+        late_store(file->bitrot, state, end == UINT64_MAX ? 0 : first, end);
     return 0;
 }
 
@@ -65,7 +76,7 @@ bool file_try_enter(struct file *file)
         return false;
     file->lock = (struct block_lock){ .end = UINT64_MAX };
     HOLD(&state->mutex);
-    file->is_locked = TAILQ_EMPTY(&state->locks);
+    file->is_locked = TAILQ_EMPTY(&state->locks) && state->late.count == 0;
     if (file->is_locked)
         TAILQ_INSERT_TAIL(&state->locks, &file->lock, link);
     return file->is_locked;
@@ -84,8 +95,8 @@ static void file_unlock(struct file *file, bool may_close)
     fcond_wake_all(&state->unlocked);
     file->is_locked = false;
     if (may_close && TAILQ_EMPTY(&state->locks) && (state->table >= 0 || state->old.fd >= 0) &&
-        home->open > home->open_max) {
-        tables_close(home, state);
+        home->open > home->open_max && state->late.count == 0) {
+        tables_close(file->bitrot, state);
         state->is_loaded = false;
     }
 }

@@ -114,6 +114,46 @@ static void so_they_do_beside_a_client_of_glusterfs(void)
     faults_run(!shapes[world_seed % SHAPES].redundancy);
 }
 
+/* The first write of a page of the table stores its sum at once. A fragment's brick may hold a
+ * write until the sync. */
+static void overwrites_leave_their_sums(void)
+{
+    volume_begin_plain();
+    bitrot_operate(&first);
+    sectors_create(4 * SPAN_PAGES);
+    sleep_ms(IDLE_MS);
+    must(sectors_write_pages(0, 4), "write");
+    must(sectors_sync(), "sync");
+    const uint64_t digest = bitrot_tables_digest(0);
+    must(sectors_write_pages(0, 4), "write");
+    if (bitrot_tables_digest(0) != digest && !image_is_dispersed())
+        wrong("an overwrite has waited for the table");
+    sleep_ms(1000);
+    if (bitrot_tables_digest(0) == digest && !image_is_dispersed())
+        wrong("a checksum is not stored after a second");
+    for (unsigned writes = 1 + chance(STEPS_MAX); writes > 0; writes--)
+        must(sectors_write_pages(4 * chance(SPAN_PAGES), 4), "write");
+    must(sectors_sync(), "sync");
+}
+
+static void a_kill_that_takes_late_sums_fails_no_read(void)
+{
+    overwrites_leave_their_sums();
+    for (unsigned brick = 0; brick < count_bricks(); brick++)
+        fault_crash(admin_server(brick), false);
+    for (unsigned brick = 0; brick < count_bricks(); brick++)
+        server_boot(admin_server(brick));
+    server_boot(HEALER);
+    sleep_ms(BOOT_MS);
+    sectors_reader = image_is_dispersed() ? NULL : glusterfs_client_read;
+    must(sectors_read_all(), "read");
+    sectors_reader = NULL;
+    heal_all();
+    if (bitrot_await_passes() > 0)
+        wrong("a kill is taken for damage");
+    read_from_every_brick();
+}
+
 /* --- with one bad disk ------------------------------------------------------------------------ */
 
 static unsigned bad_brick;
@@ -348,6 +388,7 @@ static void slow_repairs_do_not_delay_the_next(void)
 
 const struct scenario damaged_disk_scenarios[] = {
     { "sums-crashes", crashes_and_full_disks_leave_every_block_readable },
+    { "sums-late", a_kill_that_takes_late_sums_fails_no_read },
     { "sums-changed-bytes", changed_bytes_are_neither_read_nor_copied },
     { "sums-read-error", an_unreadable_block_is_repaired },
     { "sums-lost-write", a_lost_write_is_neither_read_nor_copied },

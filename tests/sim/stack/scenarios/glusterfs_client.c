@@ -15,6 +15,8 @@ struct transaction {
     struct cluster_view view;
     struct inode *inode;
     struct writev_args write;
+    struct readv_args read;
+    struct readv_reply *reply;
     int ret;
 };
 
@@ -89,16 +91,39 @@ static void transact(void *arg)
     view_unlock(&txn->view, &lock);
 }
 
-int glusterfs_client_write(unsigned object, const struct writev_args *args)
+static void read_in_turn(void *arg)
+{
+    struct transaction *txn = arg;
+    AUTO(fd) fd = txn->read.fd = fd_anonymous(txn->inode);
+    const unsigned count = bricks_count(txn->rep->cluster.data_bricks), start = chance(count);
+
+    txn->view = view_internal(&txn->rep->cluster, GLUSTERFS_PID);
+    txn->ret = -ENOTCONN;
+    for (unsigned i = 0; i < count && txn->ret < 0; i++) {
+        readv_reply_fini(txn->reply);
+        if (txn->view.members & BRICK_BIT((start + i) % count))
+            txn->ret = view_send(&txn->view, (start + i) % count, FOP_READV, &txn->read,
+                                 txn->reply);
+    }
+}
+
+static int client_run(unsigned object, void (*fn)(void *), struct transaction txn)
 {
     const struct program *program = &second.client->program;
-    struct transaction txn = {
-        .rep = graph_find(program_graph(program), VOLUME "-replicate-0")->state,
-        .inode = app_inode(&second, object),
-        .write = *args,
-    };
 
+    txn.rep = graph_find(program_graph(program), VOLUME "-replicate-0")->state;
+    txn.inode = app_inode(&second, object);
     request_hook = without_session;
-    demand(host_call(program->host, transact, &txn), "GlusterFS's client");
+    demand(host_call(program->host, fn, &txn), "GlusterFS's client");
     return txn.ret;
+}
+
+int glusterfs_client_write(unsigned object, const struct writev_args *args)
+{
+    return client_run(object, transact, (struct transaction){ .write = *args });
+}
+
+int glusterfs_client_read(unsigned object, const struct readv_args *args, struct readv_reply *reply)
+{
+    return client_run(object, read_in_turn, (struct transaction){ .read = *args, .reply = reply });
 }

@@ -7,3 +7,5 @@
 
 /* One transaction: lock, pre-op, write, sync, post-op and unlock. */
 sectors_writer_fn glusterfs_client_write;
+/* Tries the data bricks in turn, from a random one on. It cannot settle anything. */
+sectors_reader_fn glusterfs_client_read;

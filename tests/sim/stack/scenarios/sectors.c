@@ -23,6 +23,7 @@ static unsigned sector_count;
 static uint32_t write_count;
 static struct file *file;
 sectors_writer_fn *sectors_writer;
+sectors_reader_fn *sectors_reader;
 
 static uint64_t word_of(unsigned sector, uint32_t write)
 {
@@ -67,8 +68,9 @@ static int range_read(unsigned start, unsigned count)
     const struct readv_args args = { .fd = file->fd,
                                      .offset = (uint64_t)start * SECTOR,
                                      .size = count * SECTOR };
-    union fop_reply reply;
-    const int ret = app_call(file->app, FOP_READV, &args, &reply);
+    union fop_reply reply = { 0 };
+    const int ret = sectors_reader ? sectors_reader(file->object, &args, &reply.readv)
+                                   : app_call(file->app, FOP_READV, &args, &reply);
 
     app_tell(file->app, ret, "read %u sectors from %u", count, start);
     if (ret >= 0 && reply.readv.payload.bytes != args.size)

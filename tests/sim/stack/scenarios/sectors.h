@@ -12,6 +12,10 @@ unsigned sectors_pages(void);
 /* Optional: it writes in place of the first client. */
 typedef int sectors_writer_fn(unsigned object, const struct writev_args *args);
 extern sectors_writer_fn *sectors_writer;
+/* The same for reads. */
+typedef int sectors_reader_fn(unsigned object, const struct readv_args *args,
+                              struct readv_reply *reply);
+extern sectors_reader_fn *sectors_reader;
 
 /* These may fail, and return -errno. */
 int sectors_write_page(unsigned page);

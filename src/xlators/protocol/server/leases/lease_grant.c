@@ -117,17 +117,20 @@ static gfid_t session_id(const struct session *session)
 }
 
 static int table_lend(const struct holder *holder, struct xlator *checker,
-                      const struct lease_entry *lease, int *ret_table)
+                      const struct lease_entry *lease, const struct lease_message *request,
+                      struct lent_sums *ret_sums)
 {
     if (!checker || lease->rights != BYPASS_READ)
         return 0;
-    return checker->type->lease_ops->lend_sums(checker, lease->inode, must_confine(holder, lease),
-                                               ret_table);
+    const int ret = checker->type->lease_ops->lend_sums(checker, lease->inode,
+                                                        must_confine(holder, lease), ret_sums);
+    return ret ?: ret_sums->table >= 0 && !request->reads_late_sums ? -EPERM : 0;
 }
 
 /* Returns the descriptor and completes the grant. */
 static int lend(struct holder *holder, const struct session *session, struct fd *fd,
-                const struct lease_message *request, struct lease_message *grant, int *ret_table)
+                const struct lease_message *request, struct lease_message *grant,
+                struct lent_sums *ret_sums)
 {
     struct xlator *checker = checker_of(session);
     const struct lease_entry lease = {
@@ -149,7 +152,7 @@ static int lend(struct holder *holder, const struct session *session, struct fd 
     bypass_allowed(session->export_, fd->inode, &leaf);
     const struct lease_ops *ops = leaf->type->lease_ops;
     if (!lease.rights || !ops || !ops->lend ||
-        table_lend(holder, checker, &lease, ret_table) < 0)
+        table_lend(holder, checker, &lease, request, ret_sums) < 0)
         return -EPERM;
     AUTO_FD lent = ops->lend(leaf, fd, &lease, must_confine(holder, &lease), &grant->times);
     if (lent < 0)
@@ -196,7 +199,7 @@ static struct fd *requested_fd(struct session *session, const struct lease_messa
 }
 
 static int lend_requested(struct holder *holder, const struct lease_message *request,
-                          struct lease_message *grant, int *ret_table)
+                          struct lease_message *grant, struct lent_sums *ret_sums)
 {
     if (!rpc_conn_user(holder->conn))
         return -EACCES;
@@ -206,7 +209,7 @@ static int lend_requested(struct holder *holder, const struct lease_message *req
         return -EBADF;
     session_note_local(holder);
     graph_enter(holder->xl->graph);
-    int lent = lend(holder, session, fd, request, grant, ret_table);
+    int lent = lend(holder, session, fd, request, grant, ret_sums);
     graph_leave(holder->xl->graph);
     if (lent >= 0 && (grant->rights & BYPASS_WRITE)) {
         content_note_rewrite(session, NULL, &fd->inode->gfid);
@@ -242,12 +245,15 @@ static int serve_message(struct holder *holder)
     if (message.type != MESSAGE_REQUEST)
         return -EBADMSG;
     struct lease_message grant = { .type = MESSAGE_GRANT, .id = message.id };
-    AUTO_FD table = -1;
-    AUTO_FD lent = lend_requested(holder, &message, &grant, &table);
+    struct lent_sums sums = { -1, -1 };
+    AUTO_FD lent = lend_requested(holder, &message, &grant, &sums);
+    AUTO_FD table = sums.table;
+    AUTO_FD late = sums.late;
+    const struct lease_message of_table = { .type = MESSAGE_TABLE, .id = grant.id };
+    const struct lease_message of_late = { .type = MESSAGE_LATE_SUMS, .id = grant.id };
     if (lent >= 0 && table >= 0)
-        ret = lease_message_send(holder->socket,
-                                 &(struct lease_message){ .type = MESSAGE_TABLE, .id = grant.id },
-                                 table);
+        ret = lease_message_send(holder->socket, &of_table, table)
+                  ?: lease_message_send(holder->socket, &of_late, late);
     return ret ?: lease_message_send(holder->socket, &grant, lent);
 }
 

@@ -433,6 +433,18 @@ int census_change_begin(struct census *census, struct call *call, enum fop op, c
     return ret;
 }
 
+void census_change_prolong(struct census *census)
+{
+    const bool was_running = census_posix(census)->capture.changing++ > 0;
+
+    assert(was_running);
+}
+
+bool census_awaits_snapshot(struct census *census)
+{
+    return capture_needs_writes(census_posix(census));
+}
+
 void census_change_end(struct census *census)
 {
     capture_leave(census_posix(census));
