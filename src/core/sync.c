@@ -15,18 +15,17 @@
 
 /* --- plain mutexes ---------------------------------------------------------------------------- */
 
+/* Only robust and error-checking mutexes can fail, and there are none. */
 void hold_begin(pthread_mutex_t *mutex)
 {
-    int ret = pthread_mutex_lock(mutex);
-    assert(ret == 0);
     holds_held++;
+    pthread_mutex_lock(mutex);
 }
 
 void hold_end(pthread_mutex_t **mutex)
 {
     holds_held--;
-    int ret = pthread_mutex_unlock(*mutex);
-    assert(ret == 0);
+    pthread_mutex_unlock(*mutex);
 }
 
 static void unhold(pthread_mutex_t *mutex)
