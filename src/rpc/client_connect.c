@@ -13,8 +13,9 @@ enum {
     HIGH_PORT_MAX = 49151,
     LOW_PORT_MAX = 1023,
     PORT_TRIES_MAX = 2048,
-    /* Brief connections take only a quarter of the low ports, because others depend on them. */
-    BRIEF_PORT_MIN = 512,
+    /* Brief connections take only a quarter of the low ports, because others depend on them. A
+     * server's management controller may take the packets for 623 and 664. */
+    BRIEF_PORT_MIN = 665,
     BRIEF_PORTS = 256,
     BRIEF_TRIES = 8,
 };
