@@ -8,5 +8,6 @@ enum {
     ENV_LOOP_PATH_SIZE = 32
 };
 
-/* Returns its descriptor. The device is freed when that and its mount are gone. It blocks. */
+/* Returns its descriptor, which the path may need. The device is freed when that and its mount are
+ * gone. It blocks. */
 must_check int env_loop_open(char path[ENV_LOOP_PATH_SIZE]);

@@ -21,6 +21,7 @@ import volumes
 HOST = harness.ADDRESS
 LONG_NAME = "a" * 60 + ".storage.test"
 NOBODY = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]
+HAS_FUSEBLK = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) >= (6, 18)
 
 
 def install(test):
@@ -57,7 +58,7 @@ def source_stays_as_typed(test, target, source, options="defaults"):
 
 def fuseblk_keeps_the_source_and_netdev(test, target):
     """systemd orders a running mount by what libmount shows."""
-    if tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (6, 18):
+    if not HAS_FUSEBLK:
         test.skip("fuseblk needs Linux 6.18")
         return
     os.makedirs("/run/mount", exist_ok=True)
@@ -68,6 +69,25 @@ def fuseblk_keeps_the_source_and_netdev(test, target):
         shown = test.run(["findmnt", "--mtab", "-nro", "SOURCE,OPTIONS", target]).text.split()
         test.equal((shown[0], "_netdev" in shown[1].split(",")), (source, True), "the mount table")
         test.run(["umount", target])
+
+
+def fuseblk_needs_no_node_of_its_device(test, target):
+    """As in a container, whose /dev is a copy from its start."""
+    if not HAS_FUSEBLK:
+        test.skip("fuseblk needs Linux 6.18")
+        return
+    fstab("srv:/v", target, "fuseblk")
+    copy = test.fresh_dir("dev")
+    shown = test.run(["unshare", "-m", "sh", "-ec", f"""
+        mount -t tmpfs dev {copy}
+        cp -a /dev/null /dev/urandom /dev/fuse /dev/loop-control {copy}
+        mount --bind {copy} /dev
+        mount {target}
+        findmnt -nro FSTYPE {target}
+        umount {target}
+        ls -A /dev"""]).text
+    test.equal(shown.split(), ["fuseblk.glusterfs", "fuse", "loop-control", "null", "urandom"],
+               "the mount's type, and the nodes afterwards")
 
 
 def an_ending_mount_leaves_its_successor_alone(test, target):
@@ -226,7 +246,7 @@ def story(test):
     for case in (remount_changes_the_flags, options_without_effect_say_so,
                  remount_names_only_options_that_differ, mount_replaces_a_dead_mount,
                  it_detaches_no_mount_below_that, fuseblk_keeps_the_source_and_netdev,
-                 an_ending_mount_leaves_its_successor_alone,
+                 fuseblk_needs_no_node_of_its_device, an_ending_mount_leaves_its_successor_alone,
                  the_callers_environment_changes_nothing,
                  the_oom_score_is_lowered_unless_it_was_chosen, a_user_mounts_and_unmounts):
         with test.step(case.__name__, limit=300):
