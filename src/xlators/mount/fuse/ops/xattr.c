@@ -117,6 +117,17 @@ static int brick_get(struct request *req, const char *name, struct dict **ret_di
     return ret;
 }
 
+/* Linux fetches one page for its check of permissions, and then fails with E2BIG. */
+static void long_acl_report(const struct request *req, size_t bytes)
+{
+    char gfid[UUID_TEXT_SIZE];
+
+    log_warn(req->fuse->xl, 0,
+             "the ACL of gfid %s has %zu bytes, but Linux takes only a page: use that file through "
+             "a mount with noacl, or give it a shorter ACL with setfattr",
+             gfid_format(&request_inode(req)->gfid, gfid), bytes);
+}
+
 static int brick_value_reply(struct request *req, uint32_t room, const char *name)
 {
     AUTO(dict) dict = NULL;
@@ -130,6 +141,8 @@ static int brick_value_reply(struct request *req, uint32_t room, const char *nam
     struct xattr_value value;
     if (!xattr_value_get(dict, name, &value))
         return -ENODATA;
+    if (room > 0 && value.bytes > room && is_acl(name))
+        long_acl_report(req, value.bytes);
     if (!has_prefix(name, "glusterfs.get_real_filename:"))
         return value_reply(req, room, value.data, value.bytes);
     AUTO_FREE char *text = strndup(value.data, value.bytes); /* Samba needs the NUL */
