@@ -16,13 +16,15 @@ static int udp_open(const struct env_address *address)
     return socket(address->sockaddr.ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 }
 
-int env_udp_listen(const struct env_address *address)
+int env_udp_listen(const struct env_address *address, bool is_dual)
 {
     const bool is_v4 = address->sockaddr.ss_family == AF_INET;
     const int on = 1;
     AUTO_FD fd = udp_open(address);
 
-    if (fd < 0 || bind(fd, (const void *)&address->sockaddr, address->bytes) < 0 ||
+    if (fd < 0 ||
+        (!is_v4 && !is_dual && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on)) < 0) ||
+        bind(fd, (const void *)&address->sockaddr, address->bytes) < 0 ||
         setsockopt(fd, is_v4 ? IPPROTO_IP : IPPROTO_IPV6, is_v4 ? IP_PKTINFO : IPV6_RECVPKTINFO,
                    &on, sizeof(on)) < 0)
         return -errno;

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* UDP sockets, for the RPC protocols around NFS. The simulator has none.
  *
- *     AUTO_FD fd = env_udp_listen(&address);
+ *     AUTO_FD fd = env_udp_listen(&address, false);
  *     ssize_t bytes = env_udp_receive(fd, buffer, sizeof(buffer), until_ns, &peer, &local);
  */
 #pragma once
 
 #include "core/env.h"
 
-must_check int env_udp_listen(const struct env_address *address) nowait;
+/* is_dual: a socket of IPv6 takes IPv4 too. */
+must_check int env_udp_listen(const struct env_address *address, bool is_dual) nowait;
 /* Uses a privileged source port if it can get one. source: an address of this host, or NULL. */
 must_check int env_udp_connect(const struct env_address *peer, const struct env_address *source)
     nowait;

@@ -58,6 +58,15 @@ def peers_and_bricks_never_use_one(test, pool):
             refuses(test, holder, command, "is a floating address")
 
 
+def quota_tools_find_their_service_in_both_families(test, pool):
+    for address, network in (IPV4, "udp"), (IPV6, "udp6"):
+        pool.holder(address)
+        for version in "12":
+            test.await_true(lambda: not test.run(
+                ["rpcinfo", "-T", network, address, "100011", version], ok=None).status,
+                f"RQUOTA {version} answers over {network}")
+
+
 def health_names_the_holders(test, pool):
     pool[0].gluster("volume", "reset", "all")
     nfs.eventually(test, lambda: sorted(
@@ -245,6 +254,7 @@ def story(test):
     for address in IPV4 + "/24", IPV6 + "/64":
         pool[1].gluster("pool", "add-address", address)
     for case in (bad_addresses_are_refused, peers_and_bricks_never_use_one,
+                 quota_tools_find_their_service_in_both_families,
                  health_names_the_holders, a_frozen_holder_never_writes_late,
                  a_cut_off_holder_never_writes_late, clients_follow_through_every_fault,
                  an_idle_client_keeps_a_contended_lock, a_minority_holds_nothing,

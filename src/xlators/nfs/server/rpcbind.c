@@ -41,9 +41,8 @@ static int registration_update(const struct registration *row, bool is_wanted)
 }
 
 /* SET succeeds if the same entry exists, and fails if another one does. */
-static int registration_update_ipv6(const struct registration *row, bool is_wanted)
+static int entry_update_ipv6(portmap_entry entry, bool is_wanted)
 {
-    const portmap_entry entry = { row->program, row->version, IPPROTO_TCP, row->port };
     int ret = is_wanted ? nfs_portmap_ipv6(LOCAL_HOST, NULL, PORTMAP_SET, &entry) : 0;
 
     if (ret != 0)
@@ -52,6 +51,20 @@ static int registration_update_ipv6(const struct registration *row, bool is_want
     if (ret < 0 || !is_wanted)
         return ret;
     return nfs_portmap_ipv6(LOCAL_HOST, NULL, PORTMAP_SET, &entry) ?: -EACCES;
+}
+
+static int registration_update_ipv6(const struct registration *row, bool is_wanted)
+{
+    int ret = 0;
+
+    for (uint32_t at = row->version; at <= row->version + row->has_next_version && ret >= 0; at++) {
+        ret = entry_update_ipv6((portmap_entry){ row->program, at, IPPROTO_TCP, row->port },
+                                is_wanted);
+        if (ret >= 0)
+            ret = entry_update_ipv6((portmap_entry){ row->program, at, IPPROTO_UDP, row->port },
+                                    is_wanted && row->has_udp);
+    }
+    return ret;
 }
 
 static void report(const struct nfs_server *server, uint16_t port, int ret)

@@ -33,16 +33,17 @@ struct tcp_program {
     struct rpc_procedure procedures[PROCEDURES_MAX];
 };
 
-struct tcp_family {
-    _Atomic bool is_served;
-    uint16_t ports[PORTS_MAX]; /* that it listens on */
-    unsigned port_count;
-};
-
 struct udp_listener {
     struct nfs_transport *transport; /* NULL: not open */
     const struct nfs_program *program;
     int fd;
+};
+
+struct family {
+    _Atomic bool is_served;
+    uint16_t ports[PORTS_MAX]; /* of TCP, that it listens on */
+    unsigned port_count;
+    struct udp_listener mount_udp, nlm_udp;
 };
 
 struct nfs_transport {
@@ -50,9 +51,8 @@ struct nfs_transport {
     struct rpc_server *rpc;
     struct tcp_program tcp[ARRAY_SIZE(programs)];
     struct fmutex configuring;
-    struct tcp_family families[2]; /* IPv4, IPv6 */
+    struct family families[2]; /* IPv4, IPv6 */
     _Atomic uint16_t nfs_port;
-    struct udp_listener mount_udp, nlm_udp;
     struct fgroup udp_fibers;
 };
 
@@ -154,7 +154,7 @@ static int tcp_register(struct rpc_server *rpc, struct tcp_program *tcp,
 
 static int tcp_listen_in(struct nfs_transport *transport, bool is_ipv6, uint16_t port)
 {
-    struct tcp_family *family = &transport->families[is_ipv6];
+    struct family *family = &transport->families[is_ipv6];
     struct env_address address;
 
     if (!family->is_served)
@@ -291,21 +291,31 @@ static void udp_receive(void *arg)
     }
 }
 
-static int udp_listen(struct nfs_transport *transport, struct udp_listener *listener,
-                      const struct nfs_program *program, uint16_t port)
+static int udp_listen_in(struct nfs_transport *transport, bool is_ipv6,
+                         const struct nfs_program *program, uint16_t port)
 {
+    struct family *family = &transport->families[is_ipv6];
+    struct udp_listener *listener = program == &nlm_program ? &family->nlm_udp : &family->mount_udp;
+    const bool has_dual_socket = prefers_ipv6(transport->server);
     struct env_address address;
 
-    if (listener->transport)
+    if (!family->is_served || listener->transport || (has_dual_socket && !is_ipv6))
         return 0;
-    int ret = address_of(transport->server, prefers_ipv6(transport->server), port, &address);
-    int fd = ret < 0 ? ret : env_udp_listen(&address);
+    int ret = address_of(transport->server, is_ipv6, port, &address);
+    int fd = ret < 0 ? ret : env_udp_listen(&address, has_dual_socket);
     if (fd < 0) {
         log_error(transport->server->xl, fd, "cannot listen on UDP port %u", port);
         return fd;
     }
     *listener = (struct udp_listener){ transport, program, fd };
     return fgroup_start(&transport->udp_fibers, "nfs-udp", udp_receive, listener);
+}
+
+static int udp_listen(struct nfs_transport *transport, const struct nfs_program *program,
+                      uint16_t port)
+{
+    return udp_listen_in(transport, false, program, port)
+               ?: udp_listen_in(transport, true, program, port);
 }
 
 /* --- both ------------------------------------------------------------------------------------- */
@@ -323,17 +333,17 @@ int nfs_transport_reconfigure(struct nfs_transport *transport)
     transport->nfs_port = (uint16_t)server->port;
     ret = tcp_listen(transport, MOUNT_PORT);
     if (ret == 0 && server->has_mount_udp)
-        ret = udp_listen(transport, &transport->mount_udp, &mount_program, MOUNT_PORT);
+        ret = udp_listen(transport, &mount_program, MOUNT_PORT);
     if (ret == 0) /* RQUOTA is there too, so also without NLM */
         ret = tcp_listen(transport, NLM_PORT);
     if (ret == 0)
-        ret = udp_listen(transport, &transport->nlm_udp, &nlm_program, NLM_PORT);
+        ret = udp_listen(transport, &nlm_program, NLM_PORT);
     return ret;
 }
 
 int nfs_transport_serve_family(struct nfs_transport *transport, bool is_ipv6)
 {
-    struct tcp_family *family = &transport->families[is_ipv6];
+    struct family *family = &transport->families[is_ipv6];
 
     if (atomic_exchange(&family->is_served, true))
         return 0;
@@ -380,10 +390,13 @@ uint16_t nfs_transport_port(const struct nfs_transport *transport)
 
 static void udp_each(const struct nfs_transport *transport, int (*fn)(int fd))
 {
-    if (transport->mount_udp.transport)
-        fn(transport->mount_udp.fd);
-    if (transport->nlm_udp.transport)
-        fn(transport->nlm_udp.fd);
+    for (size_t i = 0; i < ARRAY_SIZE(transport->families); i++) {
+        const struct family *family = &transport->families[i];
+        if (family->mount_udp.transport)
+            fn(family->mount_udp.fd);
+        if (family->nlm_udp.transport)
+            fn(family->nlm_udp.fd);
+    }
 }
 
 void nfs_transport_stop(struct nfs_transport *transport)
