@@ -47,6 +47,15 @@ def glusterfs_reads_past_a_damaged_replica(test, clinic):
         glusterfs_reads(test, volume, data)
 
 
+def the_repair_of_a_doubtful_block_is_counted(test, clinic):
+    volume, disk, data = stale_volume(clinic, "counted", "replica 3", damaged=1)
+    power.restore([disk])
+    volume.await_true(lambda: read(volume.bricks[1].dir + "/file") == data, "the copy is repaired")
+    volume.await_repaired()
+    test.equal(volume.count("epaired blocks"), 1, "repaired blocks")
+    clinic.delete("counted")
+
+
 def glusterfs_reads_the_last_data_brick(test, clinic):
     volume, disk, data = stale_volume(clinic, "judged", "replica 3 arbiter 1")
     disk.remount()
@@ -60,7 +69,8 @@ def a_drain_moves_the_file(test, clinic):
     volume, disk, data = stale_volume(clinic, "drained", "replica 3", damaged=0)
     power.restore([disk])
     volume.await_true(lambda: all(brick.pids() for brick in volume.bricks), "the bricks run")
-    new, old = [disk.brick(f"new{index}") for index in range(3)], [one.name for one in volume.bricks]
+    new = [disk.brick(f"new{index}") for index in range(3)]
+    old = [one.name for one in volume.bricks]
     volume.await_true(lambda: not clinic.here.try_gluster(
         "volume", "add-brick", "drained", *(one.name for one in new), "force").status, "add-brick")
     volume.gluster("remove-brick", *old, "start")
@@ -74,5 +84,5 @@ def a_drain_moves_the_file(test, clinic):
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 1).run_cases([
         glusterfs_reads_past_a_damaged_replica, glusterfs_reads_the_last_data_brick,
-        a_drain_moves_the_file,
+        the_repair_of_a_doubtful_block_is_counted, a_drain_moves_the_file,
     ]), __doc__, clinics.add_arguments)

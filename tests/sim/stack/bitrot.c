@@ -149,14 +149,15 @@ void bitrot_check(struct app *app)
         bitrot_operate(app);
     await_none("signing");
     scrub();
-    if (sum_of("damaged") > 0 || sum_of("repaired") > 0)
+    if (sum_of("damaged") > 0 || sum_of("detected") > 0 || sum_of("bad-blocks") > 0)
         wrong("bitrot is reported without a cause");
+    const long long before = sum_of("repaired"); /* writes that a crash has torn */
     if (volume_set_size(pool_volume()) - pool_volume()->arbiter < 2)
         return;
     json_auto_t *paths = brick_rot(chance(2));
     const long long rotten = (long long)json_array_size(paths);
     bitrot_await_repair();
-    const long long repaired = sum_of("repaired");
+    const long long repaired = sum_of("repaired") - before;
     if (repaired > rotten || repaired < count_existing(paths))
         wrong("%lld blocks were rotten, but %lld are repaired", rotten, repaired);
     replicas_compare();

@@ -37,7 +37,7 @@ struct repair {
     uint32_t bytes;
     uint32_t settled, outvoted, rewritten; /* a bit for each block */
     struct examined *examined;
-    unsigned repaired; /* blocks that were bad */
+    unsigned repaired; /* blocks that were bad, or doubtful and had other bytes */
 };
 
 static size_t block_bytes(const struct repair *repair, size_t index)
@@ -80,7 +80,7 @@ static uint32_t blocks_choose(struct repair *repair, uint32_t sums[SPAN_BLOCKS])
         if ((examined->unreadable & bit) ||
             memcmp(repair->data + at, examined->data + at, block_bytes(repair, i)) != 0)
             repair->rewritten |= bit;
-        repair->repaired += examined->report[i].verdict >= BLOCK_BAD;
+        repair->repaired += examined->report[i].verdict >= BLOCK_BAD || (repair->rewritten & bit);
     }
     return taken;
 }
