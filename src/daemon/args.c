@@ -45,6 +45,7 @@ enum key {
     KEY_READDIRP, KEY_EVENT_HISTORY, KEY_READERS, KEY_NO_ROOT_SQUASH, KEY_MAP_ROOT, KEY_DUMP_FUSE,
     KEY_MOUNTOPTS, KEY_TABLE_SIZE, KEY_FLUSH_INTERRUPT, KEY_EPERM_RATELIMIT, KEY_METRICS_PORT,
     KEY_HANDLE_LIMIT, KEY_DISPLAY_NAME, KEY_POLL_USEC, KEY_PASSTHROUGH, KEY_IDMAP, KEY_FUSEBLK,
+    KEY_FUSE_URING,
 };
 
 #define HIDDEN OPTION_HIDDEN
@@ -164,6 +165,8 @@ static const struct argp_option argp_options[] = {
       "Let the kernel do the I/O on local bricks; uses a stacking level [default: on]", 0 },
     { "fuseblk", KEY_FUSEBLK, "BOOL", MAYBE,
       "Mount on an empty loop device, so that Linux passes syncfs on [default: off]", 0 },
+    { "fuse-uring", KEY_FUSE_URING, "BOOL", MAYBE,
+      "Take requests over io_uring; rules out hand-over and recovery [default: off]", 0 },
     { "idmap", KEY_IDMAP, "BOOL", MAYBE,
       "Allow id-mapped mounts of this mount [default: on from Linux 6.13]", 0 },
     { "attr-times-granularity", KEY_GRANULARITY, "NS", MAYBE,
@@ -207,6 +210,8 @@ static const struct {
       "unknown kernel writeback cache setting \"%s\"", 0, 0, NULL },
     { KEY_PASSTHROUGH, "kernel-passthrough", FUSE_BOOL, "yes",
       "unknown kernel-passthrough setting \"%s\"", 0, 0, NULL },
+    { KEY_FUSE_URING, "fuse-uring", FUSE_BOOL, "yes", "unknown fuse-uring setting \"%s\"", 0, 0,
+      NULL },
     { KEY_FUSEBLK, "fuseblk", FUSE_BOOL, "yes", "unknown fuseblk setting \"%s\"", 0, 0, NULL },
     { KEY_IDMAP, "idmap", FUSE_BOOL, "yes", "unknown idmap setting \"%s\"", 0, 0, NULL },
     { KEY_AUTO_INVAL, "auto-invalidation", FUSE_BOOL, "yes",

@@ -50,7 +50,7 @@ def mounted(test):
         return mount.dir, test.args.volume
     brick = test.brick(test.args.brick, stack=test.args.stack)
     mount = test.mount(test.args.client, brick, stack=test.args.client_stack,
-                       extra_args=test.args.flags.split())
+                       extra_args=test.args.flags.split() + ["--fuse-uring"] * test.args.fuse_uring)
     if test.args.fuse_uring:
         test.require("\ntransport=io_uring\n" in mount.statedump(), "the kernel's side is io_uring")
     return mount.dir, common.pair(test)

@@ -21,9 +21,10 @@ def every_request_reaches_the_mount(test, volume):
         before = state.read()
     harness.write_text(URING, "Y")
     try:
-        mount = volume.mount()
+        plain, mount = volume.mount(), volume.mount(args=["--fuse-uring"])
     finally:
         harness.write_text(URING, before)
+    test.check("transport=dev" in plain.statedump(), "the host's setting alone changes nothing")
     test.require("transport=io_uring" in mount.statedump(), "the mount uses io_uring")
     brick, = volume.server.pids(volume.bricks[0].dir)
     meta, numbers = os.open(mount.path / ".meta", os.O_PATH), itertools.count()

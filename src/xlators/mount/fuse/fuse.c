@@ -517,6 +517,8 @@ static const struct option fuse_options[] = {
                 .help = "Off leaves both of the kernel's stacking levels to overlayfs."),
     OPTION_BOOL(struct fuse, FIELD(fuseblk), "fuseblk", .fallback = "false",
                 .help = "Mount on an empty loop device, so that Linux 6.18 passes syncfs on."),
+    OPTION_BOOL(struct fuse, FIELD(uses_uring), "fuse-uring", .fallback = "false",
+                .help = "Take requests over io_uring, if the kernel has fuse.enable_uring."),
     OPTION_STR(struct fuse, FIELD(idmap), "idmap",
                .help = "Whether the mount can be id-mapped. By default it can from Linux 6.13."),
     OPTION_NONE(OPT_INT, "fuse-dev-eperm-ratelimit-ns", .fallback = "10000000", .min = 0,

@@ -40,7 +40,7 @@ static uint64_t flags_wanted(const struct fuse_options *options)
         flags |= FUSE_WRITEBACK_CACHE;
     else if (options->passthrough) /* the kernel allows only one of the two */
         flags |= WIRE_INIT_PASSTHROUGH;
-    if (env_has_commands())
+    if (options->uses_uring && env_has_commands())
         flags |= WIRE_INIT_OVER_IO_URING;
     return flags;
 }

@@ -34,7 +34,7 @@ static bool is_permitted(const struct request *req)
 static int mount_check(const struct fuse *fuse, struct handover *state)
 {
     if (fuse->flags & WIRE_INIT_OVER_IO_URING)
-        handover_fail(state, -EOPNOTSUPP, "it uses FUSE over io_uring (fuse.enable_uring)");
+        handover_fail(state, -EOPNOTSUPP, "it uses FUSE over io_uring (option fuse-uring)");
     if (fuse->options.dump_fuse)
         handover_fail(state, -EOPNOTSUPP, "it has the option dump-fuse");
     return state->error;

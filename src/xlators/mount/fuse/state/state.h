@@ -50,7 +50,7 @@ struct fuse_options {
     int64_t lru_limit, invalidate_limit;
     int64_t file_handle_limit, poll_usec;
     bool read_only, keep_cache, acl, selinux, ino32, use_readdirp, no_root_squash, capability;
-    bool writeback_cache, auto_invalidation, gfid_access, passthrough, fuseblk;
+    bool writeback_cache, auto_invalidation, gfid_access, passthrough, fuseblk, uses_uring;
 };
 
 /* One descriptor of the connection, with the fiber that reads it. */
