@@ -11,6 +11,8 @@ import stage
 import harness
 import power
 
+CUTS_MAX = 6
+
 
 def lock(fd):
     """A grant writes the mapping back."""
@@ -38,16 +40,18 @@ def scenario(test, site):
 
     store_and_cut(1, disks[:1])
     test.equal((lock(old), memory[0]), (0, 1), "the lock and the memory after one server's cut")
-    site.await_healed()
-    store_and_cut(2, disks)
-    error, new = lock(old), os.open(root + "/shm", os.O_RDWR)
-    if error:
-        test.equal([error, lock(new)], [errno.EIO] * 2, "locks through an old and a new descriptor")
-        # If the kernel wrote the page back during the cut, it repeats the error of that write.
-        error = harness.errno_of(os.fsync, old)
-        test.check(error in (errno.EIO, errno.ENOTCONN), f"fsync fails: {error}")
-    else:   # a delayed sync came before the cut
-        test.equal(memory[0], 2, "the memory, since no error was reported")
+    # A delayed sync can come between the store and the cut, which then loses nothing.
+    for value in range(2, 2 + CUTS_MAX):
+        site.await_healed()
+        store_and_cut(value, disks)
+        if error := lock(old):
+            break
+        test.equal(memory[0], value, "the memory, since no error was reported")
+    new = os.open(root + "/shm", os.O_RDWR)
+    test.equal([error, lock(new)], [errno.EIO] * 2, "locks through an old and a new descriptor")
+    # If the kernel wrote the page back during the cut, it repeats the error of that write.
+    error = harness.errno_of(os.fsync, old)
+    test.check(error in (errno.EIO, errno.ENOTCONN), f"fsync fails: {error}")
     memory.close()
     harness.errno_of(os.close, old)
     test.await_true(lambda: lock(new) == 0, "a lock is granted once the old users are gone")
