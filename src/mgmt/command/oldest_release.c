@@ -30,8 +30,9 @@ static void servers_count(struct glusterd *glusterd, struct release *oldest)
 int pool_oldest_release(struct glusterd *glusterd, struct release *ret_oldest)
 {
     struct release oldest = { MORTAR_VERSION };
-    json_auto_t *replies = bricks_survey(
-        glusterd, NULL, json_pack("{s:s, s:s}", "command", "ask", "what", RELEASE_REQUEST));
+    json_auto_t *replies = bricks_survey(glusterd, NULL,
+                                         json_pack("{s:s, s:s}", "command", "ask", "what",
+                                                   RELEASE_REQUEST));
 
     if (!replies)
         return -ENOMEM;

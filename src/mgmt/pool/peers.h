@@ -27,7 +27,9 @@ enum peer_state {
     "Upgrade with a stop: install this release on all servers, stop every glusterd, run "          \
     "'gluster-daemons stop' on each, and start glusterd again"
 
-enum { RELEASE_SIZE = 16 };
+enum {
+    RELEASE_SIZE = 16
+};
 
 /* What a server says of itself to whoever greets it. */
 struct peer_hello {

@@ -148,8 +148,7 @@ static int lend(struct holder *holder, const struct session *session, struct fd 
 
     bypass_allowed(session->export_, fd->inode, &leaf);
     const struct lease_ops *ops = leaf->type->lease_ops;
-    if (!lease.rights || !ops || !ops->lend ||
-        table_lend(holder, checker, &lease, ret_table) < 0)
+    if (!lease.rights || !ops || !ops->lend || table_lend(holder, checker, &lease, ret_table) < 0)
         return -EPERM;
     AUTO_FD lent = ops->lend(leaf, fd, &lease, must_confine(holder, &lease), &grant->times);
     if (lent < 0)
