@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """What small files cost on replica 3: the memory of a mount, and the system calls of a real brick.
 
-System calls depend on wake-ups and timers, so only the soak counts them here. A check counts them
-in the simulator (tests/sim/replicate/costs.c)."""
+System calls depend on wake-ups and timers, so only a timed run counts them here. A check counts
+them in the simulator (tests/sim/replicate/costs.c)."""
 import os
 import pathlib
 import re
@@ -74,7 +74,7 @@ def system_calls_stay_within_their_budgets(test, pool, volume):
     directory.mkdir()
     os.listdir(other.dir)
     for name, budget, operation in (
-            ("create", 40, lambda path: path.write_bytes(bytes(4096))),
+            ("create", 56, lambda path: path.write_bytes(bytes(4096))),
             ("chmod", 24, lambda path: path.chmod(0o600)),
             ("rename", 22, lambda path: path.rename(f"{path}.new")),
             ("unlink", 18, lambda path: os.unlink(f"{path}.new"))):

@@ -1,18 +1,23 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* What a small file costs each brick of a replica set, delayed work included.
+/* What a small file costs each brick of a replica set, delayed work included. The bricks have
+ * the translators that glusterd gives to a new volume, with checksums and access control.
  *
  * On a real clock these counts depend on how often threads find each other awake, and on how much
  * a timer gathers. Here they are exact, and every wake-up is charged as if its thread had slept.
  * tests/replicate/costs.py counts the system calls of a real brick. */
 #include <fcntl.h>
+#include <sys/xattr.h>
 
 #include "core/env_internal.h"
+#include "mgmt/config/records/bitrot.h"
+#include "mgmt/volgen/volgen.h"
 #include "replicas.h"
 
 #define ROUND_TRIP_NS (40 * NS_PER_MS)
 
 enum {
     FILES = 250,
+    DELAYED_WORK_S = 10,    /* with features.expiry-time at 2 s, checksums are then final too */
     CALLS_PER_HAND_OFF = 4, /* lane and worker each wake the other and wait */
 };
 
@@ -142,7 +147,7 @@ static const struct budget {
     double calls, hand_offs;
     unsigned round_trips;
 } budgets[] = {
-    { "create", create_file, 40, 2.5, 2 },
+    { "create", create_file, 56, 3.3, 2 },
     { "chmod", chmod_file, 24, 1.2, 1 },
     { "rename", rename_file, 22, 1.2, 1 },
     { "unlink", unlink_file, 18, 1.2, 1 },
@@ -175,7 +180,7 @@ static bool is_within(const struct budget *budget)
     run_for(budget, 0);
     const unsigned round_trips = (unsigned)((env_now_ns() - start_ns) / ROUND_TRIP_NS);
     delay_requests(0);
-    env_sleep(4 * NS_PER_S);
+    env_sleep(DELAYED_WORK_S * NS_PER_S);
     for (unsigned host = FIRST_BRICK; host < FIRST_BRICK + BRICKS; host++) {
         calls = MAX(calls, (double)spent[host].calls / FILES);
         hand_offs = MAX(hand_offs, (double)spent[host].hand_offs / FILES);
@@ -236,6 +241,30 @@ static void client_main(void *arg)
         wrong("an operation exceeds its budget");
 }
 
+static void write_layers_of_glusterd(FILE *stream, const char *directory)
+{
+    AUTO(config) config = config_new();
+    struct volume *volume = volume_new("v");
+    AUTO_FREE char *text = NULL;
+    char host[SIM_ADDRESS_SIZE];
+
+    volume->type = VOLUME_REPLICATE;
+    volume->replica = BRICKS;
+    must(gfid_parse("11111111-2222-4333-8444-555555555555", &volume->id), "name the volume");
+    for (unsigned i = 0; i < BRICKS; i++)
+        if (!volume_add_brick(volume, sim_address(FIRST_BRICK + i, host), world_brick_directory(i)))
+            wrong("no memory for a brick");
+    must(bitrot_generation_renew(volume) ?: bitrot_default_keep(volume), "turn checksums on");
+    must(volume_set_option(volume, "features.expiry-time", "2"), "shorten the delay");
+    must(config_put_volume(config, volume), "configure the volume");
+    must(volgen_brick_served(config, volume, sim_self() - FIRST_BRICK, &text), "make a volfile");
+    if (!strstr(text, "option bitrot on") || !strstr(text, "features/access-control"))
+        wrong("the brick lacks checksums or access control");
+    if (setxattr(directory, "trusted.glusterfs.volume-id", &volume->id, sizeof(volume->id), 0) < 0)
+        wrong("cannot give the brick its volume's ID");
+    fwrite(text, 1, (size_t)(strstr(text, "volume v-server") - text), stream);
+}
+
 static void seed_main(void)
 {
     replicas_begin(REPLICA_3);
@@ -244,6 +273,7 @@ static void seed_main(void)
 
 int main(void)
 {
+    brick_layers = write_layers_of_glusterd;
     replicas_open();
     const bool has_failed = seed_run(1, seed_main) != 0;
     world_close();

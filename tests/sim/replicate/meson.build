@@ -33,5 +33,6 @@ test('sim/replicate-small-files',
 executable('sim-replicate-names', 'names.c', link_with: sim_replicas,
     dependencies: [xlators])
 test('sim/replicate-costs',
-    executable('sim-replicate-costs', 'costs.c', link_with: sim_replicas, dependencies: [xlators]),
+    executable('sim-replicate-costs', 'costs.c', link_with: sim_replicas,
+        dependencies: [mgmt, xlators]),
     suite: 'sim', timeout: 300)

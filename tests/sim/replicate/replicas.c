@@ -18,6 +18,7 @@ enum layout layout;
 const char *replicate_option_lines = "";
 brick_hook_fn *brick_hook;
 fop_fsync_fn *disk_fsync;
+void (*brick_layers)(FILE *stream, const char *directory);
 
 static struct graph *brick_graphs[BRICKS];
 static struct mount healer;
@@ -119,30 +120,39 @@ static const struct xlator_type hook_type = {
     .any = hook_any,
 };
 
+static void write_few_layers(FILE *stream, const char *directory)
+{
+    const char *role = disk_fsync ? hook_type.name : "performance/write-behind";
+
+    if (sim_self() - FIRST_BRICK == 2 && layout != REPLICA_3)
+        role = layout == ARBITER ? "features/arbiter" : "features/thin-arbiter";
+    fprintf(stream,
+            "volume posix\n type storage/posix\n option directory %s\n"
+            " option health-check-interval 0\nend-volume\n"
+            "volume role\n type %s\n subvolumes posix\nend-volume\n"
+            "volume locks\n type features/locks\n subvolumes role\nend-volume\n"
+            "volume index\n type features/index\n option index-base %s/.glusterfs/indices\n"
+            " option xattrop-dirty-watchlist trusted.afr.dirty\n"
+            " option xattrop-pending-watchlist trusted.afr.v-\n subvolumes locks\nend-volume\n",
+            directory, role, directory);
+}
+
 static void brick_main(void *arg)
 {
     unsigned brick = sim_self() - FIRST_BRICK;
-    const char *directory = world_brick_directory(brick), *role = "performance/write-behind";
-    char text[VOLFILE_BYTES];
+    const char *directory = world_brick_directory(brick);
+    char text[2 * VOLFILE_BYTES];
+    FILE *stream = fmemopen(text, sizeof(text), "w");
 
     (void)arg;
-    if (disk_fsync)
-        role = hook_type.name;
-    if (brick == 2 && layout != REPLICA_3)
-        role = layout == ARBITER ? "features/arbiter" : "features/thin-arbiter";
-    snprintf(text, sizeof(text),
-             "volume posix\n type storage/posix\n option directory %s\n"
-             " option health-check-interval 0\nend-volume\n"
-             "volume role\n type %s\n subvolumes posix\nend-volume\n"
-             "volume locks\n type features/locks\n subvolumes role\nend-volume\n"
-             "volume index\n type features/index\n option index-base %s/.glusterfs/indices\n"
-             " option xattrop-dirty-watchlist trusted.afr.dirty\n"
-             " option xattrop-pending-watchlist trusted.afr.v-\n subvolumes locks\nend-volume\n"
-             "volume brick\n type debug/hook\n subvolumes index\nend-volume\n"
-             "volume server\n type protocol/server\n option transport-type tcp\n"
-             " option transport.socket.listen-port 49152\n option auth.addr.brick.allow *\n"
-             " subvolumes brick\nend-volume\n",
-             directory, role, directory);
+    (brick_layers ?: write_few_layers)(stream, directory);
+    fprintf(stream,
+            "volume brick\n type debug/hook\n subvolumes %s\nend-volume\n"
+            "volume server\n type protocol/server\n option transport-type tcp\n"
+            " option transport.socket.listen-port 49152\n option auth.addr.brick.allow *\n"
+            " subvolumes brick\nend-volume\n",
+            brick_layers ? directory : "index");
+    fclose(stream);
     struct graph *graph = graph_parse(text);
     if (graph_init(graph) < 0 || graph_start(graph) < 0)
         sim_kill(sim_self());

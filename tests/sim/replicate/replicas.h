@@ -28,6 +28,9 @@ extern brick_hook_fn *brick_hook;
 int brick_call(struct call *call, enum fop op, const void *args, void *reply);
 /* If set before the bricks start, replaces FSYNC below features/locks. */
 extern fop_fsync_fn *disk_fsync;
+/* If set before replicas_open, writes the volfile of a brick's translators below its server. The
+ * last must have the name of the directory. */
+extern void (*brick_layers)(FILE *stream, const char *directory);
 
 /* Once for each process, instead of world_open. */
 void replicas_open(void);
