@@ -84,7 +84,7 @@ release: deps-soak
 release-summary:
 	python3 tests/run.py release --build $(BUILD) --summary
 
-# The parts outside a release's verdict, oldest result first.
+# The parts with a guest or a container, oldest result first.
 queue: deps-soak
 	python3 tests/run.py queue --build $(BUILD) $(RUN_LIMITS)
 

@@ -20,7 +20,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
 
 def enforce_release_budget():
-    print(budget.enforce_release(plan.release(parts.load("release"))), file=sys.stderr)
+    print(budget.enforce_release(plan.groups(parts.load("queue"))), file=sys.stderr)
 
 
 def execute(args, chosen, seed, on_result, before_start=lambda job: None):
@@ -100,19 +100,18 @@ def run_fixed(args):
 
 
 def release_plan(everything, kept):
-    """A part of the queue belongs to the release once it has been named for it and has failed."""
-    failed = kept.names_of_failed()
-    return plan.release(everything) + [part for part in plan.queue(everything)
-                                       if part.name in failed]
+    """Any other part belongs to the release once it has been named for it and has failed."""
+    wanted = {part.name for part in plan.release(everything, kept.seed)} | kept.names_of_failed()
+    return [part for part in plan.all_forms(everything) if part.name in wanted]
 
 
 def run_release(args):
-    """--only also reaches the parts of the queue."""
+    """--only also reaches the other variants, and the parts of the queue."""
     enforce_release_budget()
     everything = parts.load("queue")
     named = args.only and parts.named(plan.all_forms(everything), args.only)
     if args.list:
-        return list_parts(plan.in_order(named or plan.release(everything)))
+        return list_parts(plan.in_order(named or plan.release(everything, args.seed or 1)))
     kept = record.Record(open_journal())
     if args.summary:
         if kept.seed is None:
@@ -132,6 +131,7 @@ def show_release(everything, kept, done=()):
     """Returns its state."""
     planned = release_plan(everything, kept)
     print(*kept.summary(planned), standing_queue.totals(kept.journal, plan.queue(everything)),
+          standing_queue.due_line(kept.journal, plan.queue(everything), kept.began),
           results.last_line(kept.verdicts(planned) + broken_builds(done)), sep="\n")
     return kept.state(planned)
 
@@ -179,7 +179,8 @@ def run_soak(args):
             history.commit, before = record.version(ROOT), len(done)
             print(f"soak with seed {seed} on {history.commit}", flush=True)
             chosen = random.Random(seed).sample(everything, len(everything))
-            execute_recorded(args, sorted(chosen, key=lambda part: part.alone), seed, history, done)
+            execute_recorded(args, sorted(chosen, key=lambda part: (part.alone, part.timed)),
+                             seed, history, done)
             if all(result.is_build for result in done[before:]):
                 break
             seed += 1

@@ -74,7 +74,7 @@ def runs_of_fsdiff(args):
 
 
 # Cases of tests/posix that genuine fails with genuine on both sides: (glob, the side it is due to,
-# what it does). "either": it takes two of ours to pass. A soak sees to it that all still do (c_genuine.py).
+# what it does). "either": it takes two of ours to pass. c_genuine.py shows that all still do.
 CASES_OF_GENUINE = [
     ("write_by_a_user_clears_setuid_and_setgid", "either", "refuses the stripped mode: EPERM"),
     ("truncate_by_a_user_clears_setuid_and_setgid", "either", "the same"),

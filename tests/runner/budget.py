@@ -8,10 +8,11 @@ over many runs, so it goes by the costs that its parts declare.
 import statistics
 
 from .parts import Refused
+from .schedule import DEMAND_MIN, TIMED_SHARE
 
 CORES = 2
 CHECK = 1800            # 15 minutes
-RELEASE = 12800         # 120 minutes, in which the cores are not always busy
+RELEASE = 14400         # 120 minutes
 RELEASE_BUILDS = 1500   # the four builds of jobs.BUILDS
 YARDSTICK_MIN_S = 3     # a smaller declared cost is too coarse to tell the machine's speed
 
@@ -37,12 +38,15 @@ def of_check(parts, results):
 
 
 def declared(part):
-    return CORES * part.seconds if part.alone else part.cpu
+    """A part with time bounds leaves a share of the machine idle."""
+    if part.alone:
+        return CORES * part.seconds
+    return max(part.cpu, DEMAND_MIN * part.seconds) / TIMED_SHARE if part.timed else part.cpu
 
 
-def enforce_release(parts):
-    """Returns a line that says what they declare, or refuses."""
-    total = RELEASE_BUILDS + sum(map(declared, parts))
+def enforce_release(groups):
+    """Returns a line that says what they declare, or refuses. Variants count by their mean."""
+    total = RELEASE_BUILDS + sum(statistics.mean(map(declared, group)) for group in groups)
     line = f"a release declares {total:.0f} of {RELEASE} CPU-seconds"
     if total > RELEASE:
         raise Refused(line + ": shorten a part, or make it a variant of another")

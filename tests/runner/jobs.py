@@ -82,7 +82,7 @@ def test_job(base, level, seed, part, after):
            "PYTHONHASHSEED": "1", **BUILDS[part.build][1], **part.env}
     limit_s = LONG_LIMIT_S if level == "soak" else max(LIMIT_S, LIMIT_FACTOR * part.seconds)
     return Job(part.name, argv, part.seconds, part.cpu, limit_s, env, after, part.alone,
-               memory=part.memory, guest=part.guest)
+               memory=part.memory, guest=part.guest, timed=part.timed)
 
 
 def of(parts, base, level, seed):

@@ -7,7 +7,7 @@ import shlex
 import tomllib
 
 # Each level includes the parts of those before it.
-LEVELS = ["quick", "check", "area", "release", "queue", "soak"]
+LEVELS = ["quick", "check", "area", "release", "variant", "queue", "soak"]
 RECORDED_LEVELS = ("release", "queue", "soak")  # their runs are in the journal
 FUZZ_S, FUZZ_SOAK_S = 10, 60
 MEMORY_MIB, GUEST_MEMORY_MIB = 512, 3072    # of a part that declares none
@@ -29,6 +29,7 @@ class Part:
     build: str = ""
     targets: tuple = ("all",)
     control: str = ""
+    group: str = ""
     memory: int = MEMORY_MIB
     guest: bool = False
     alone: bool = False

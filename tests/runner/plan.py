@@ -1,40 +1,44 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """Which parts a release runs, which it leaves to the queue, and in what order."""
+import collections
 import dataclasses
+import re
 
-from .parts import levels_up_to
-
-TIMED_SUFFIX = ", timed"
+# Its first word, or the simulator that search.py runs.
+PROGRAM = re.compile(r"(?:tests/sim/search.py \S+ )?(\S+)")
 
 
 def untimed(part):
     return dataclasses.replace(part, timed=False)
 
 
-def timed(part):
-    """Time bounds hold only on an idle machine."""
-    return dataclasses.replace(part, alone=True) if part.timed else part
+def program(part):
+    return PROGRAM.match(part.run)[1]
 
 
-def is_in_release(part):
-    return part.level in levels_up_to("release") and not part.guest
+def groups(parts):
+    """Of each, a release runs one part. Only variants share a group."""
+    found = collections.defaultdict(list)
+    for part in sorted(parts, key=lambda part: part.name):
+        if not part.guest:
+            key = (part.group or program(part),) if part.level == "variant" else part.name
+            found[key].append(part)
+    return list(found.values())
 
 
-def release(parts):
-    """The parts of the verdict. They share the machine, and so assert no time bounds."""
-    return [untimed(part) for part in parts if is_in_release(part)]
+def release(parts, seed):
+    """The parts of the verdict. Each release has the next seed, so the variants take turns."""
+    return [group[seed % len(group)] for group in groups(parts)]
 
 
 def queue(parts):
-    """All other parts, and those of the verdict that have time bounds, again under another name."""
-    others = [part for part in parts if not is_in_release(part)]
-    again = [dataclasses.replace(part, name=part.name + TIMED_SUFFIX)
-             for part in parts if is_in_release(part) and part.timed]
-    return [timed(part) for part in others + again]
+    """A guest can take the whole machine, so nothing runs beside one that has time bounds."""
+    return [dataclasses.replace(part, alone=part.alone or part.timed)
+            for part in parts if part.guest]
 
 
 def all_forms(parts):
-    return release(parts) + queue(parts)
+    return [part for part in parts if not part.guest] + queue(parts)
 
 
 def within(parts, seconds, cores):
@@ -55,4 +59,4 @@ def stages(parts):
 
 def in_order(parts):
     """Long parts start early, so that none is left running by itself at the end."""
-    return sorted(parts, key=lambda part: (part.alone, not part.first, -part.seconds))
+    return sorted(parts, key=lambda part: (part.alone, part.timed, not part.first, -part.seconds))

@@ -69,6 +69,10 @@ class Record:
         return next((event["seed"] for event in self.events("release")), None)
 
     @property
+    def began(self):
+        return next(event["time"] for event in self.events("release"))
+
+    @property
     def runs(self):
         return [run for run in self.events("result") if run["level"] == "release"]
 

@@ -3,6 +3,7 @@
 
 Jobs start in their order while the expected demand fits the machine, so many jobs that mostly wait
 run beside a few that compute. If the processors are idle nevertheless, a further job starts.
+Jobs with time bounds run only beside each other, and leave half of the machine idle.
 Memory is never overcommitted, and only one job at a time has a guest or a container.
 """
 import contextlib
@@ -19,6 +20,7 @@ import time
 OVERCOMMIT = 1.4        # expected demand per core
 IDLE_OVERCOMMIT = 2.2   # the same, while the processors are idle
 IDLE_SHARE = 0.2        # of their time, from which they count as idle
+TIMED_SHARE = 0.5       # expected demand per core, of jobs with time bounds
 SAMPLE_S = 1.5
 DEMAND_MIN = 0.15       # even a job that sleeps has bursts
 MEMORY_SHARE = 0.75     # of the memory, for the jobs
@@ -38,6 +40,7 @@ class Job:
     is_build: bool = False
     memory: int = 0                 # MiB
     guest: bool = False
+    timed: bool = False
 
     @property
     def demand(self):
@@ -152,6 +155,11 @@ def fits(job, running, capacity):
     return not running or sum(one.demand for one in [job, *running]) <= capacity
 
 
+def keeps_time_bounds(job, running, cores):
+    timed = {one.timed for one in [job, *running]}
+    return timed == {False} or timed == {True} and fits(job, running, TIMED_SHARE * cores)
+
+
 def host_has_room(job, running, memory_mib):
     """A job that declares more memory than there is runs by itself."""
     together = [job, *running]
@@ -173,7 +181,8 @@ def run(jobs, due=None, before_start=lambda job: None):
         while True:
             is_idle = processors.were_idle()
             for job in list(filter(may_start, waiting)):
-                if not host_has_room(job, running, memory_mib):
+                if not (host_has_room(job, running, memory_mib)
+                        and keeps_time_bounds(job, running, processors.count)):
                     continue
                 if not fits(job, running, OVERCOMMIT * processors.count):
                     if not (is_idle and fits(job, running, IDLE_OVERCOMMIT * processors.count)):

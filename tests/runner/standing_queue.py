@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""The standing queue: the parts outside a release's verdict, in the order of their last results.
+"""The standing queue: the parts with a guest or a container, in the order of their last results.
 
 A result counts whether a release, the queue or a soak produced it. Being cut off by a crash counts
 as one, so that a part that stops the machine goes to the back and cannot hold up the others.
@@ -52,3 +52,10 @@ def totals(journal, parts):
     found = verdicts(journal, parts)
     return (f"the queue has {len(parts)} parts: {found.count(None)} never ran, "
             f"{found.count(FAILED)} last failed, {found.count(CUT_OFF)} were {CUT_OFF}")
+
+
+def due_line(journal, parts, since):
+    """Each part is to have a result for every release."""
+    last = last_results(journal)
+    due = [part for part in parts if last.get(part.name, {}).get("time", 0) < since]
+    return f"{len(due)} parts of the queue have not run since this release began"

@@ -21,10 +21,6 @@ from runner import budget, jobs, journal, parts, plan, published, record, result
 from runner import standing_queue
 from runner.results import FAILED, GLUSTERFS, PASSED
 
-# Other distributions, GlusterFS against itself, benchmarks, and a million files.
-SOAK_ONLY = {"tests/packaging/rpms.py", "tests/packaging/debian13.py", "tests/interop/c_genuine.py",
-             "bench/console_cost.py", "bench/server_cpu.py", "bench/commands.py",
-             "bench/links.py", "bench/limping_disk.py", "tests/heal/long_backlog.py"}
 BOOTS = re.compile(r"(machine\.(Guest|Console)|roce\.Host|guest\.run_cases|bare\.System"
                    r"|booted_host\.booted|\bContainer\(test)\b")
 # Options that a variable holds are taken on trust.
@@ -41,7 +37,7 @@ def names(some):
 
 
 def programs(some):
-    return {re.search(r"\S+", one.run.replace("tests/sim/search.py {cpu} ", ""))[0] for one in some}
+    return set(map(plan.program, some))
 
 
 class Case(unittest.TestCase):
@@ -107,13 +103,10 @@ class Declarations(unittest.TestCase):
                 program = shlex.split(one.run)[0]
                 self.assertTrue(not program.endswith(".py") or os.path.exists(program), one.name)
 
-    def test_the_release_and_the_queue_reach_every_program(self):
-        reached = programs(plan.all_forms(parts.load("queue")))
-        self.assertEqual(programs(parts.load("soak")) - reached - SOAK_ONLY, set())
-
-    def test_no_two_forms_have_one_name(self):
-        every = names(plan.all_forms(parts.load("soak")))
-        self.assertEqual(every, sorted(set(every)))
+    def test_releases_and_the_queue_reach_every_part(self):
+        every = parts.load("queue")
+        reached = [one for seed in range(30) for one in plan.release(every, seed)]
+        self.assertEqual(set(names(reached + plan.queue(every))), set(names(parts.load("soak"))))
 
     def test_a_program_that_boots_something_has_a_guest_part(self):
         soak = parts.load("soak")
@@ -160,9 +153,9 @@ class Budgets(unittest.TestCase):
 
     def test_a_release_counts_its_builds(self):
         left = budget.RELEASE - budget.RELEASE_BUILDS
-        budget.enforce_release([part("a", left)])
+        budget.enforce_release([[part("a", left - 9), part("b", left + 9)]])
         with self.assertRaisesRegex(parts.Refused, "a release declares"):
-            budget.enforce_release([part("a", left + 1)])
+            budget.enforce_release([[part("a", left)], [part("b")]])
 
     def test_a_part_that_runs_alone_costs_all_cores(self):
         self.assertEqual(budget.declared(part("a", 1, seconds=50, alone=True)), 100)
@@ -173,17 +166,34 @@ class Budgets(unittest.TestCase):
 
 
 class Selection(unittest.TestCase):
-    def test_a_part_is_in_the_release_or_in_the_queue(self):
-        some = [part(level, level=level) for level in ("quick", "area", "release", "queue")]
+    def test_only_guests_are_in_the_queue(self):
+        some = [part(level, level=level) for level in ("quick", "area", "release", "variant")]
         some.append(part("guest", level="area", guest=True))
-        self.assertEqual([names(plan.release(some)), names(plan.queue(some))],
-                         [["area", "quick", "release"], ["guest", "queue"]])
+        self.assertEqual([names(plan.release(some, 1)), names(plan.queue(some))],
+                         [["area", "quick", "release", "variant"], ["guest"]])
 
-    def test_time_bounds_are_asserted_alone_and_in_the_queue(self):
-        some = [part("a", timed=True), part("b", timed=True, level="queue")]
+    def test_the_seed_chooses_one_variant_of_each_program_or_group(self):
+        some = [part("always", run="x")] + [
+            part(name, level="variant", run=f"{name[0]} {name}") for name in ("x1", "x2", "y1")
+        ] + [part(name, level="variant", run=name[0], group="g") for name in ("x3", "z1")]
+        self.assertEqual([names(plan.release(some, seed)) for seed in (6, 7)],
+                         [["always", "x1", "x3", "y1"], ["always", "x2", "y1", "z1"]])
+
+    def test_time_bounds_are_asserted_in_a_release_and_alone_in_the_queue(self):
+        some = [part("a", timed=True), part("b", timed=True, guest=True)]
         self.assertEqual([[(one.name, one.timed, one.alone) for one in forms]
-                          for forms in (plan.release(some), plan.queue(some))],
-                         [[("a", False, False)], [("b", True, True), ("a, timed", True, True)]])
+                          for forms in (plan.release(some, 1), plan.queue(some))],
+                         [[("a", True, False)], [("b", True, True)]])
+
+    def test_timed_parts_share_half_of_the_machine_with_each_other(self):
+        def may_join(*some):
+            first, *others = [jobs.test_job("build", "release", 1, one, None) for one in some]
+            return schedule.keeps_time_bounds(first, others, cores=2)
+
+        timed, other = part("a", seconds=2, timed=True), part("b", seconds=100)
+        self.assertEqual([may_join(timed, timed), may_join(timed, timed, timed),
+                          may_join(timed, other), may_join(other, timed), may_join(other, other)],
+                         [True, False, False, False, True])
 
     def test_marked_parts_start_first_and_lone_ones_last(self):
         some = [part("lone", 99, alone=True), part("short", 2), part("long", 9),
@@ -195,7 +205,7 @@ class Selection(unittest.TestCase):
 class Host(Case):
     def has_room(self, *tables):
         """For the first part beside the others, in 4,096 MiB."""
-        common = {"run": "true", "level": "queue", "seconds": 1, "cpu": 1}
+        common = {"run": "true", "level": "release", "seconds": 1, "cpu": 1}
         first, *others = [jobs.test_job("build", "queue", 1, parts.part_at(
             "queue", "a", "a", {**common, **table}), None) for table in tables]
         return schedule.host_has_room(first, others, 4096)

@@ -142,10 +142,12 @@ def results_outlive_the_tree_and_a_crash(test):
 
 
 def the_queue_takes_what_a_release_leaves(test):
-    queued = {"level": "queue", "seconds": 40, "cpu": 40 * len(os.sched_getaffinity(0))}
+    queued = {"level": "queue", "guest": True, "seconds": 40,
+              "cpu": 40 * len(os.sched_getaffinity(0))}
     tree = Tree(test, a=PASS, b=(PASS, queued), c=("false", queued),
-                d=(PASS, {**queued, "level": "area", "guest": True}))
+                d=(PASS, {**queued, "level": "area"}))
     test.equal(tree.run(), (0, ["a"], "green"), "the release")
+    test.check("3 parts of the queue have not run" in tree.result.text, "what is due")
     tree.argv[-1] = "queue"
     test.equal([tree.run("--minutes", "1")[:2] for _ in range(4)],
                [(0, ["b"]), (1, ["c"]), (0, ["d"]), (0, ["b"])], "runs with time for one part")
@@ -154,15 +156,16 @@ def the_queue_takes_what_a_release_leaves(test):
     tree.argv[-1] = "release"
     test.equal(tree.run("--summary"), (0, [], "green"), "the verdict stands")
     test.check("1 last failed" in tree.result.text, "and mentions the queue's failure")
+    test.check("0 parts of the queue have not run" in tree.result.text, "nothing is due")
     test.equal(tree.run("--only", "c"), (1, ["c"], "red"), "a named part joins the verdict")
 
 
 def guests_and_large_parts_do_not_overlap(test):
     exclusive = f"mkdir build/busy && sleep 0.3 && rmdir build/busy && {PASS}"
-    for keys in {"guest": True, "memory": 1}, {"memory": 1 << 30}:
-        both = (exclusive, {"level": "queue", **keys})
+    for level, keys in ("queue", {"guest": True, "memory": 1}), ("release", {"memory": 1 << 30}):
+        both = (exclusive, {"level": level, **keys})
         tree = Tree(test, a=both, b=both)
-        tree.argv[-1] = "queue"
+        tree.argv[-1] = level
         test.equal(tree.run()[:2], (0, ["a", "b"]), str(keys))
 
 
@@ -216,18 +219,26 @@ def a_failed_gate_stops_a_check(test):
         test.equal(tree.run()[:2], expected, gate)
 
 
-def only_timed_parts_of_the_queue_assert_time_bounds(test):
+def only_timed_parts_of_a_release_assert_time_bounds(test):
     tells = "echo $MORTAR_TIMED >>build/told; " + PASS
     tree = Tree(test, a=(tells, {"level": "check", "timed": True}), b=(tells, {"level": "check"}))
-    for level in "release", "check", "queue":
+    for level in "release", "check":
         tree.argv[-1] = level
         tree.run()
     with open(tree.dir + "/build/told", encoding="ascii") as lines:
-        test.equal(lines.read().split(), list("00001"), "in the release, the check and the queue")
+        test.equal(lines.read().split(), list("0100"), "in the release, and then the check")
+
+
+def variants_take_turns(test):
+    variant = (PASS, {"level": "variant"})
+    tree = Tree(test, a=PASS, b=variant, c=variant)
+    test.equal(tree.run("--seed", "2"), (0, ["a", "b"], "green"), "a release")
+    test.equal(tree.run("--restart"), (0, ["a", "c"], "green"), "the next one")
+    test.equal(tree.run("--only", "b"), (0, ["b"], "green"), "the other variant, by its name")
 
 
 def a_soak_goes_on_with_new_seeds(test):
-    tree = Tree(test, a=(f"test $MORTAR_SEED != 8 && {PASS}", {"level": "soak"}))
+    tree = Tree(test, a=(f"test $MORTAR_SEED != 8 && {PASS}", {"level": "variant"}))
     harness.write_text(tree.dir + "/build/ran", "")
     with subprocess.Popen([*tree.argv[:-1], "soak", "--seed", "7"], stdout=subprocess.PIPE,
                           text=True) as run:
@@ -288,7 +299,8 @@ def scenario(test):
                   a_check_counts_parts_and_keeps_its_budget, a_failed_gate_stops_a_check,
                   results_outlive_the_tree_and_a_crash, the_queue_takes_what_a_release_leaves,
                   guests_and_large_parts_do_not_overlap, an_expected_failure_is_listed,
-                  only_timed_parts_of_the_queue_assert_time_bounds, a_soak_goes_on_with_new_seeds,
+                  only_timed_parts_of_a_release_assert_time_bounds, variants_take_turns,
+                  a_soak_goes_on_with_new_seeds,
                   a_crash_counts_against_whoever_crashed,
                   a_wrong_result_is_glusterfs_s_only_if_it_gives_the_same_alone,
                   an_area_has_the_parts_that_the_check_leaves_to_it,
