@@ -17,7 +17,7 @@ import shaping
 
 BULK, HANDSHAKE = (1297044066, 1), (14398633, 2)
 JOIN, PUSH, PULL, SETVOLUME = 1, 2, 3, 1
-SLICE, MIB, TAKES_WHOLE = 128 << 10, 1 << 20, 1
+SLICE, MIB = 128 << 10, 1 << 20
 NO_TICKET = (0, 0, 0, 0)
 OTHER_ADDRESS = cluster.NETWORK + "253"
 
@@ -39,7 +39,7 @@ class Client:
             for key, value in pairs.items()))
         text = re.search(rb"mortar.bulk-ticket\0([-0-9a-f]+)", reply.data)[1].decode()
         self.ticket = struct.unpack(">4I", uuid.UUID(text).bytes)
-        assert self.join(self.bulk, self.ticket) == TAKES_WHOLE
+        assert self.join(self.bulk, self.ticket) == 0
 
     def connect(self, source=""):
         return oncrpc.Connection(self.brick.server.address, self.port, user=None, source=source)
@@ -83,7 +83,7 @@ def check_tickets(test, brick):
     peer = owner.connect()
     test.equal(owner.join(peer, NO_TICKET, login["username"], "wrong"), -errno.EACCES,
                "a brick's join with a wrong password")
-    test.equal(owner.join(peer, NO_TICKET, login["username"], login["password"]), TAKES_WHOLE,
+    test.equal(owner.join(peer, NO_TICKET, login["username"], login["password"]), 0,
                "its join")
     test.equal(owner.pull(1, on=peer), -errno.EACCES, "a brick's pull")
     peer.send(peer.message(HANDSHAKE, SETVOLUME, b""))
