@@ -1,15 +1,25 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""Every stored count that is over twice that of its neighbour has a reason in reasons.txt.
+"""Every count that is over twice that of its neighbour has a reason in reasons.txt.
 A setup's neighbour differs in one thing: it is for root, or else on a mount, or else on replica 3.
-Layouts are compared by round trips alone, because they differ in their number of bricks."""
+Layouts are compared by round trips alone, because they differ in their number of bricks.
+
+It judges expected.tsv, and a sample that it measures on a real pool."""
+import contextlib
 import pathlib
 import re
-import sys
 
 import expected
+import table
+
+import cluster
+import distance
+import harness
 
 SMALL = expected.Cost(trips=8, requests=32, kib=64)     # differences that timers can make
+MEASURED = ("replica/fuse/root", "replica/fuse/acl")
+WORKLOADS = [name for name in table.workloads.WORKLOADS
+             if re.search("list|stat|missing|read small", name)]
 REASONS = pathlib.Path(__file__).with_name("reasons.txt")
 
 
@@ -31,18 +41,30 @@ def outliers(costs):
             yield f"{setup}: {workload}", f"{cost} against {other} of {neighbour}"
 
 
-def main():
+def measure(test):
+    pool = cluster.Cluster(test, 1)
+    far = distance.FarHost(pool, table.DELAY_MS)
+    test.run(["mount", "-t", "tmpfs", "-o", "size=1g", "disk", pool[0].dir])
+    costs = {}
+    for name in MEASURED:
+        with test.step(name, table.LIMIT_S), contextlib.ExitStack() as cleanup:
+            setup = table.Setup(pool, far, name, cleanup)
+            costs |= {(name, workload): cost for workload, cost in setup.measure(WORKLOADS)}
+    test.check(any(cost.requests for cost in costs.values()), "requests have been counted")
+    return costs
+
+
+def story(test):
     patterns = re.findall(r"(?m)^[^#\s].*", REASONS.read_text())
-    found = dict(outliers(expected.read()))
-    unexplained = [f"FAIL {cell}: {found[cell]}" for cell in found
-                   if not any(re.fullmatch(pattern, cell) for pattern in patterns)]
+    stored = expected.read()
+    # Judged apart, or a measured gain would turn its stored neighbours into outliers.
+    found = dict(outliers(stored)) | dict(outliers(measure(test)))
+    for cell, counts in found.items():
+        test.check(any(re.fullmatch(pattern, cell) for pattern in patterns), f"{cell}: {counts}")
     for pattern in patterns:
         if not any(re.fullmatch(pattern, cell) for cell in found):
             print(f"# no longer needed in reasons.txt: {pattern}")
-    print(*unexplained, f"{len(found) - len(unexplained)} passed, {len(unexplained)} failed, "
-          "0 skipped", sep="\n")
-    return bool(unexplained)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    harness.main(story, __doc__)
