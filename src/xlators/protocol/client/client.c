@@ -343,6 +343,7 @@ static int client_reconfigure(struct xlator *xl, const struct option_set *set)
     hold_begin(&remote->mutex);
     if (remote->patience_ns)
         remote_patience_set_locked(remote);
+    fcond_wake_all(&remote->changed); /* the connector may now have to watch for a key */
     old = remote->target;
     remote->target = target;
     bool moves = !same_place(&old, &target);
