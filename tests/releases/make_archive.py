@@ -18,8 +18,9 @@ import healing
 KIB, MIB = 1 << 10, 1 << 20
 USER = 1000
 SINCE = {"pools": "0.2", "dispersed": "0.3", "snapshots": "0.3", "quota": "0.3", "bitrot": "0.3",
-         "trash": "0.5", "users' limits": "0.8"}
+         "trash": "0.5", "users' limits": "0.8", "retired options": "0.9"}
 SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB"}
+RETIRED = {"network.idle-timeout": "600", "performance.directory-delegation": "on"}
 FOREVER = str((1 << 31) - 1)
 
 
@@ -118,8 +119,8 @@ def is_signed(status):
 def volumes_of(test):
     if not has(test, "pools"):
         return {"plain": ("distribute 1", {})}
-    volumes = {"plain": ("distribute 3", {}), "replica": ("replica 3", {}),
-               "sharded": ("replica 3 arbiter 1", SHARDED)}
+    volumes = {"plain": ("distribute 3", RETIRED if has(test, "retired options") else {}),
+               "replica": ("replica 3", {}), "sharded": ("replica 3 arbiter 1", SHARDED)}
     return volumes | ({"dispersed": ("disperse 3", {})} if has(test, "dispersed") else {})
 
 
