@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A table of pointers in insertion order, searched by a hash of the key first: dicts of the
  * protocol hold a handful of pairs. Larger ones have their places sorted by hash and key, too: no
- * choice of keys makes them slow, as it would a hash table. The first small pairs are inside
- * the dict, and each further one has an allocation. Its maker changes a dict, before others share it. */
+ * choice of keys makes them slow, as it would a hash table. The first small pairs are inside the
+ * dict, and each further one has an allocation. Its maker changes it, before others share it. */
 #include "core/dict.h"
 
 #include <errno.h>
@@ -118,8 +118,8 @@ static uint32_t find(const struct dict *dict, const char *key, size_t key_bytes,
 {
     if (dict->sorted) {
         uint32_t rank = rank_of(dict, dict->head.count, key, key_bytes, hash);
-        bool is_there = rank < dict->head.count && compare(dict->head.pairs[dict->sorted[rank]], key,
-                                                      key_bytes, hash) == 0;
+        bool is_there = rank < dict->head.count &&
+                        compare(dict->head.pairs[dict->sorted[rank]], key, key_bytes, hash) == 0;
         return is_there ? dict->sorted[rank] : dict->head.count;
     }
     for (uint32_t i = 0; i < dict->head.count; i++) {
@@ -142,7 +142,8 @@ static int grow(struct dict *dict)
         return 0;
     uint32_t capacity = dict->capacity * 2;
     bool was_inline = dict->head.pairs == dict->inline_pairs;
-    struct dict_pair **pairs = realloc(was_inline ? NULL : dict->head.pairs, capacity * sizeof(*pairs));
+    struct dict_pair **pairs = realloc(was_inline ? NULL : dict->head.pairs,
+                                       capacity * sizeof(*pairs));
     if (!pairs)
         return -ENOMEM;
     if (was_inline)

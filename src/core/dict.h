@@ -56,7 +56,7 @@ struct dict_pair {
 };
 
 struct dict;
-/* How a dict begins. Every layer asks each request for keys that it seldom has, so that is inline. */
+/* How a dict begins. Every layer asks each request for keys that it seldom has, so inline. */
 struct dict_head {
     uint64_t key_bits; /* dict_key_bit of each key that it has had */
     uint32_t count;

@@ -20,13 +20,15 @@ SIZE, TABLE_PAGE = 8 * BLOCK, 1024 * PAGE
 
 class Image:
     def __init__(self, volume, name="image"):
-        self.volume, self.name, self.data = volume, name, bytearray(volume.put(**{name: SIZE})[name])
+        self.volume, self.name = volume, name
+        self.data = bytearray(volume.put(**{name: SIZE})[name])
         volume.gluster("bitrot", "signing-time", "600")
 
     def overwrite(self, count, afterwards=lambda: None):
-        """`afterwards` follows the last write at once. Returns that write's offset and old bytes."""
+        """`afterwards` follows the last write at once. Returns its offset and old bytes."""
         page = mmap.mmap(-1, PAGE)
-        with open(os.open(f"{self.volume.root}/{self.name}", os.O_RDWR | os.O_DIRECT), "r+b", 0) as file:
+        fd = os.open(f"{self.volume.root}/{self.name}", os.O_RDWR | os.O_DIRECT)
+        with open(fd, "r+b", 0) as file:
             for _ in range(count):
                 page[:] = self.volume.random.randbytes(PAGE)
                 offset = self.volume.random.randrange(SIZE // PAGE) * PAGE
@@ -89,12 +91,13 @@ def reserved_space_stays_writable(test, clinic):
         for name in "converted", "allocated", "zeroed":
             with open(os.open(f"{volume.root}/{name}", os.O_RDWR | os.O_DIRECT), "r+b", 0) as file:
                 test.equal({harness.errno_of(os.pwrite, file.fileno(), page, offset)
-                            for offset in range(PAGE, size, TABLE_PAGE)}, {0}, name + ": the errors")
+                            for offset in range(PAGE, size, TABLE_PAGE)}, {0}, name + ": errors")
             test.equal(read(f"{volume.root}/{name}", TABLE_PAGE + PAGE, PAGE), page[:], "a block")
     volume.delete()
 
 
 if __name__ == "__main__":
     harness.main(lambda test: clinics.Clinic(test, 1).run_cases([
-        steady_overwrites_leave_their_sums, a_lost_overwrite_is_caught, reserved_space_stays_writable,
+        steady_overwrites_leave_their_sums, a_lost_overwrite_is_caught,
+        reserved_space_stays_writable,
     ]), __doc__, clinics.add_arguments)

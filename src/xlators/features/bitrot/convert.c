@@ -79,7 +79,8 @@ static int spans_convert(struct file *file, struct examined *examined, struct su
     return ret
                ?: file_write_at(state->table, sums, count * SPAN_BLOCKS * sizeof(*sums),
                                 first * SPAN_BLOCKS * sizeof(*sums))
-               ?: reservations_cover(file, was_covered, MIN(anchor->covered, INT64_MAX / SUM_BLOCK_BYTES));
+               ?: reservations_cover(file, was_covered,
+                                     MIN(anchor->covered, INT64_MAX / SUM_BLOCK_BYTES));
 }
 
 /* The file is opened, because what is read may not be on disk yet. */

@@ -33,7 +33,8 @@ static int bitrot_lend_sums(struct xlator *xl, struct inode *inode, bool is_conf
     struct table_loan loan = { is_confined, -1 };
     /* First, because the lock stores those of the file's sums that it does not show. */
     const int late = late_show(&file.bitrot->late);
-    const int ret = MIN(late, 0) ?: file_enter(&file, NO_BLOCK) ?: file_run(&file, table_lend, &loan);
+    const int ret = late < 0 ? late
+                             : file_enter(&file, NO_BLOCK) ?: file_run(&file, table_lend, &loan);
 
     *ret_sums = (struct lent_sums){ ret < 0 ? -1 : loan.fd,
                                     ret < 0 || loan.fd < 0 ? -1 : env_dup(late) };
