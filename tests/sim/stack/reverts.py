@@ -34,7 +34,7 @@ class Fix:
 
 
 FIXES = [
-    Fix("882de90e", "hazards", 200, "differ", edits=(
+    Fix("882de90e", "hazards", 400, "data is wrong", edits=(
         ("src/xlators/protocol/server/brick_identity.c", "if (!host ||", "if (true ||"),)),
     Fix("14a68690", "hazards", 400, "unavailable", tuple(
         REPLICATE + "heal/" + name for name in ("heal_partial.c", "heal_entry.c", "heal_job.h"))),
