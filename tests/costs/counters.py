@@ -42,17 +42,16 @@ class Calls:
         with tempfile.TemporaryDirectory() as folder:
             with contextlib.ExitStack() as tracers:
                 for pid in pids:
-                    tracer = tracers.enter_context(subprocess.Popen(
-                        ["strace", "-f", "-c", "-U", "calls", "-o", f"{folder}/{pid}", "-p", str(pid)],
-                        stderr=subprocess.PIPE))
+                    argv = ["strace", "-fc", "-U", "calls", "-o", f"{folder}/{pid}", "-p", str(pid)]
+                    tracer = tracers.enter_context(subprocess.Popen(argv, stderr=subprocess.PIPE))
                     tracers.callback(tracer.communicate)
                     tracers.callback(tracer.send_signal, signal.SIGINT)
                     if b"attached" not in (said := tracer.stderr.readline()):
                         raise harness.Failed(said.decode())
                 work()
-            totals = {pid: re.search(r"(\d+) total", pathlib.Path(folder, str(pid)).read_text("utf-8"))
-                      for pid in pids}
-        return {pid: {"system calls": int(total[1]) if total else 0} for pid, total in totals.items()}
+            tables = {pid: pathlib.Path(folder, str(pid)).read_text("utf-8") for pid in pids}
+        return {pid: {"system calls": sum(map(int, re.findall(r"(\d+) total", table)))}
+                for pid, table in tables.items()}
 
 
 class Callgrind:
@@ -99,5 +98,6 @@ class Callgrind:
         self.tell(pids, "zero")
         work()
         self.tell(pids, "dump")
-        return {pid: {"instructions": int(
-            re.search(rb"(?m)^totals: (\d+)", self.last_dump(pid).read_bytes())[1])} for pid in pids}
+        dumps = {pid: self.last_dump(pid).read_bytes() for pid in pids}
+        return {pid: {"instructions": int(re.search(rb"(?m)^totals: (\d+)", dump)[1])}
+                for pid, dump in dumps.items()}

@@ -49,16 +49,18 @@ class Program:
 class Driver:
     """A client in Python. `write` takes an offset and data; each returns whether it has worked."""
 
-    def __init__(self, test, read, write, flush):
-        self.test, self.read, self.write, self.flush = test, read, write, flush
+    def __init__(self, read, write, flush):
+        self.read, self.write, self.flush = read, write, flush
 
     def run(self, operation, count):
         for _ in range(count):
             offset = random.randrange(FILLED_BYTES // BLOCK) * BLOCK
-            self.test.require(
-                self.read(offset) if operation == "read" else
-                self.write(offset, random.randbytes(BLOCK)) and (operation == "write" or self.flush()),
-                f"each {operation} succeeds")
+            if operation == "read":
+                has_worked = self.read(offset)
+            else:
+                has_worked = self.write(offset, random.randbytes(BLOCK))
+            if not has_worked or (operation == "flush" and not self.flush()):
+                raise harness.Failed(f"a {operation} has failed")
 
 
 class Setup:
@@ -74,9 +76,19 @@ class Setup:
         self.pool = cluster.Cluster(test)
         self.host = self.pool[0]
         back_end.install_groups(self.pool)
-        self.volume = self.pool.create("v", "replica 3", {"group": "virt"})
+        disk = self.make_disk()
+        self.volume = self.pool.create("v", "replica 3", {"group": "virt"}, [
+            cluster.Brick(self.pool[index], f"{disk}/b{index + 1}") for index in range(3)])
         self.make_images()
         self.brick, = self.volume.bricks[1].pids()
+
+    def make_disk(self):
+        """A brick's counts depend on its file system."""
+        image, disk = self.test.fresh_dir("image") + "/image", self.test.fresh_dir("disk")
+        self.test.run(["truncate", "-s", "2G", image])
+        self.test.run(["mkfs." + self.test.args.file_system, "-q", image])
+        self.test.run(["mount", "-o", "loop", image, disk])
+        return disk
 
     def make_images(self):
         mount, data = self.pool.mount("v"), mmap.mmap(-1, FILLED_BYTES)
@@ -109,7 +121,7 @@ class Setup:
                        *daemon.argv[daemon.argv.index(self.vhost):]]
         self.cleanup.callback(daemon.stop)
         guest = self.cleanup.enter_context(daemon.start().guest())
-        return daemon.pid, Driver(self.test, lambda offset: guest.read(offset, BLOCK),
+        return daemon.pid, Driver(lambda offset: guest.read(offset, BLOCK),
                                   lambda *write: guest.write(*write) == front_end.OK,
                                   lambda: guest.flush() == front_end.OK)
 
@@ -120,7 +132,7 @@ class Setup:
         client = nfs.Client("s1")
         file = client.lookup(nfs.mount("s1", "/v"), "full")
         return nfs.server_pid(self.host), Driver(
-            self.test, lambda offset: len(client.read(file, offset, BLOCK)[0]) == BLOCK,
+            lambda offset: len(client.read(file, offset, BLOCK)[0]) == BLOCK,
             lambda offset, data: client.write(file, data, offset), lambda: client.commit(file))
 
 
@@ -153,9 +165,9 @@ def story(test):
             continue
         with test.step(name, LIMIT_S), setup.cleanup:
             client, application = start(setup)
+            pids = {"client": client, "brick": setup.brick}
             for operation in operations:
-                for process, count, value in measure(
-                        setup, application, operation, {"client": client, "brick": setup.brick}, name):
+                for process, count, value in measure(setup, application, operation, pids, name):
                     budget = float(budgets[name, operation, process][count])
                     print(f"  {name}, {operation}, {process}: {value:.2f} {count} of {budget:g}")
                     test.check(value <= budget, f"{operation}: the {process} has {value:.2f} "
@@ -165,6 +177,7 @@ def story(test):
 def add_arguments(parser):
     selection.add_argument(parser)
     parser.add_argument("--instructions", action="store_true")
+    parser.add_argument("--file-system", default="ext4", help="the budgets are for ext4")
     parser.add_argument("--profiles", metavar="DIR", help="keeps callgrind's last round there")
 
 
