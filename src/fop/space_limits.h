@@ -8,9 +8,9 @@
 
 #define ROOM_REQUEST "room" /* from glusterd to a brick: docs/spec/mortar-space.md */
 
-enum { /* of ROOM_WAIT_KEY */
-    ROOM_NOTICE_EVERY_S = 1,
-    ROOM_NOTICE_TERM_S = 3,
+enum {
+    ROOM_NOTICE_TERM_S = 3,          /* of ROOM_WAIT_KEY, which only a brick of release 0.9 sends */
+    ROOM_SET_MARGIN_BYTES = 4 << 20, /* a set stops so much before its tightest brick would */
 };
 
 enum {
@@ -22,7 +22,6 @@ enum {
     SPACE_LOW_PERCENT = 90,
     SPACE_PLAN_PERCENT = 95,       /* no balance or drain fills a disk further, likewise */
     SPACE_TRASH_NONE_PERCENT = 95, /* the trash keeps nothing; once it is empty, it is bypassed */
-    SPACE_SNAPSHOTS_PERCENT = 97,  /* scheduled snapshots give way; it moves with the reserve */
     SPACE_NEW_BRICK_PERCENT = 98,  /* a plan adds no brick, and a snapshot's repair gives up */
     SPACE_RESERVE_PERCENT = 99,    /* the default of storage.reserve: writes fail */
 };
@@ -32,8 +31,6 @@ static_assert(SPACE_TRASH_OLD_PERCENT < SPACE_REPAIR_PERCENT, "the trash yields 
 static_assert(SPACE_TRASH_RECENT_PERCENT < SPACE_LOW_PERCENT, "and to a rebalance");
 static_assert(SPACE_TRASH_NONE_PERCENT <= SPACE_PLAN_PERCENT, "and to plans");
 static_assert(SPACE_TRASH_NONE_PERCENT < SPACE_RESERVE_PERCENT, "and to writes");
-static_assert(SPACE_TRASH_NONE_PERCENT < SPACE_SNAPSHOTS_PERCENT, "and before any snapshot does");
-static_assert(SPACE_SNAPSHOTS_PERCENT < SPACE_RESERVE_PERCENT, "snapshots yield to writes");
 
 /* So little of a disk of that size counts as nothing. */
 static inline uint64_t space_margin_bytes(uint64_t size)

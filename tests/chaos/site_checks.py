@@ -18,7 +18,8 @@ from placing import MIB
 SETTLE_S, REPEAT_FIX_S, PLAN_POLL_S = 420, 15, 10
 BLOCK = 1 << 16
 # Their fixes ask for a disk, or they follow from a finding that does.
-SHORT_OF_SPACE = {"DISK_FILLING", "SPACE_LOW", "BRICK_FULL", "INODES_LOW", "TRASH_BYPASSED"}
+SHORT_OF_SPACE = {"DISK_FILLING", "SPACE_LOW", "BRICK_FULL", "INODES_LOW", "TRASH_BYPASSED",
+                  "SNAPSHOTS_FILL_DISK"}
 
 
 @functools.cache

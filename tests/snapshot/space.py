@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""What snapshots take, reservations, and scheduled snapshots that give way."""
+"""What snapshots take, reservations, and snapshots on a full disk."""
 import errno
 import importlib.util
 import json
@@ -77,14 +77,6 @@ class Office:
                          **{"no-timestamp": True})
         self.test.require(reply["ret"] == 0, f"snapshot {name} is taken: {reply}")
 
-    def take_generations(self, names, mib):
-        """Each has a file of its own."""
-        self.schedule()
-        for name in names:
-            write(self.home + "/file", mib)
-            self.take_scheduled(name)
-            os.unlink(self.home + "/file")
-
     def shard_vms(self):
         self.here.gluster("volume", "set", "vms", "features.shard", "on")
         self.mounts[1].remount()
@@ -122,7 +114,9 @@ def control_of(server):
 
 def write(path, mib):
     """In place. Returns the MiB that fitted."""
-    fd = os.open(path, os.O_CREAT | os.O_WRONLY)
+    if harness.errno_of(lambda: os.close(os.open(path, os.O_CREAT | os.O_WRONLY))) == errno.ENOSPC:
+        return 0
+    fd = os.open(path, os.O_WRONLY)
     done = 0
     try:
         while done < mib:
@@ -211,36 +205,35 @@ def a_reservation_is_kept(test, office):
     test.equal(write(office.home + "/more", 100), 100, "without it, the space is for all")
 
 
-def scheduled_ones_give_way(test, office):
-    """`empty` frees nothing. `first` frees nothing alone, but shares a file with `second`."""
+def scheduled_ones_stay_on_a_full_disk(test, office):
+    """A program overwrites what they have, and one falls in the middle of that."""
+    def warning():
+        return [one for one in office.gluster_json("health")["findings"]
+                if one["code"] == "SNAPSHOTS_FILL_DISK"]
+
+    office.here.gluster("volume", "set", "vms", "features.shard", "on")
     office.schedule()
-    write(office.home + "/live", 10)
-    office.take_scheduled("empty")
-    for names in ["held"], ["first", "second"], ["third"], ["newest"]:
-        write(office.home + "/file", {"held": 24, "newest": 20}.get(names[0], 70))
-        for name in names:
-            office.take_scheduled(name)
-        os.unlink(office.home + "/file")
-    office.site.snapshot("hold", "held")
-    office.used()
-    disk = os.statvfs(office.disks[0].dir)
-    free_mib, before = disk.f_bavail * disk.f_frsize // MIB, office.names()
-    with open(office.vms + "/vast", "wb") as file:
-        try:
-            os.posix_fallocate(file.fileno(), 0, 4 * DISK_MIB * MIB)
-            test.fail("an allocation beyond the disk succeeds")
-        except OSError as error:
-            test.equal((error.errno, office.names()), (errno.ENOSPC, before), "none goes in vain")
-    os.unlink(office.vms + "/vast")
-    test.equal(write(office.vms + "/image", free_mib + 20), free_mib + 20, "the guest writes on")
-    test.equal(office.names(), ["empty", "held", "third", "newest"], "oldest first")
-    test.check(write(office.vms + "/rest", DISK_MIB) < DISK_MIB, "at last the disk is full")
-    test.equal(office.names(), ["empty", "held", "newest"], "those that stay")
-    events = office.gluster_json("events", "volume", "home")["events"]
-    test.equal([one["subject"] for one in events if one["code"] == "SNAPSHOT_GAVE_WAY"][-3:],
-               ["first", "second", "third"], "each is an event")
-    test.check(re.search(r"snapshots 4\d.*Deleting snapshot newest would free 2\d",
-                         office.advice("BRICK_FULL", "SPACE_LOW")), "the held one is spared")
+    mib = office.free_mib() * 3 // 5
+    write(office.home + "/file", mib)
+    office.take_scheduled("good")
+    test.equal(warning(), [], "no warning while there is room")
+    write(office.home + "/file", mib * 2 // 5)
+    office.take_scheduled("middle")
+    test.await_true(
+        lambda: "SNAPSHOTS_FILL_DISK" in office.here.try_gluster("health", "--json").text,
+        "health warns before writes fail", pause_s=0.5)
+    found, = warning()
+    test.check("good, middle" in found["text"] and "would stop: vms" in found["advice"], found)
+    test.check(write(office.home + "/file", mib) < mib, "the program gets ENOSPC")
+    test.check(office.free_mib() >= 3, "and leaves the reserve")
+    test.equal(office.names(), ["good", "middle"], "the snapshots stay")
+    office.site.snapshot("activate", "good")
+    for disk in office.disks:
+        write(disk.dir + "/foreign", DISK_MIB)
+    for name in "good", "middle":
+        test.check("later" not in office.site.snapshot("delete", name), "no block is needed")
+    test.await_true(lambda: write(office.home + "/new", 40) == 40, "their space is free",
+                    pause_s=0.5)
 
 
 def a_reservation_is_the_volumes_own(test, office):
@@ -275,23 +268,7 @@ def a_roomy_disk_is_rarely_looked_at(test, office):
     test.check(0 < looks() <= periods + 3, "the brick looks once in 100 ms, not at each write")
 
 
-def the_trash_goes_first(test, office):
-    office.schedule()
-    write(office.home + "/file", 60)
-    office.take_scheduled("older")
-    os.unlink(office.home + "/file")
-    office.take_scheduled("newest")
-    office.here.gluster("volume", "set", "vms", "features.trash", "on")
-    office.mounts[1].remount()
-    write(office.vms + "/deleted", 100)
-    os.unlink(office.vms + "/deleted")
-    disk = os.statvfs(office.disks[0].dir)
-    mib = disk.f_bavail * disk.f_frsize // MIB + 30
-    test.equal(write(office.vms + "/image", mib), mib, "the guest writes on")
-    test.equal(office.names(), ["older", "newest"], "no snapshot has gone")
-
-
-def a_sample_is_not_the_last_word(test, office):
+def a_list_of_sizes_reads_a_sample(test, office):
     """Many snapshots leave each a small sample, which probably lacks the one large file."""
     count, many = test.args.files, 40
     office.schedule()
@@ -310,15 +287,10 @@ def a_sample_is_not_the_last_word(test, office):
     test.check(not exact["freesIsEstimate"] and exact["freesBytes"] >= 60 * MIB, f"exact: {exact}")
     test.check(office.site.json("status", "volume", "home")["details"][0]["freesIsEstimate"],
                "a list has estimates")
-    disk = os.statvfs(office.disks[0].dir)
-    mib = disk.f_bavail * disk.f_frsize // MIB + 20
-    test.equal(write(office.vms + "/image", mib), mib, "the guest writes on")
-    test.check("large" not in office.names(), "the snapshot has given way")
 
 
-def a_vast_allocation_of_shards_costs_nothing(test, office):
+def a_vast_allocation_of_shards_takes_no_space(test, office):
     office.shard_vms()
-    office.take_generations(["first", "second", "newest"], 40)
     with open(office.vms + "/vast", "wb") as file:
         try:
             os.posix_fallocate(file.fileno(), 0, 10240 * MIB)
@@ -326,35 +298,12 @@ def a_vast_allocation_of_shards_costs_nothing(test, office):
         except OSError as error:
             test.equal(error.errno, errno.ENOSPC, "the error")
         test.run(["fallocate", "--zero-range", "-l", "10G", file.name], ok=(1,))
-        test.equal(office.names(), ["first", "second", "newest"], "none goes in vain")
         size = (office.free_mib() - 90) * MIB
         for _ in range(2):      # the second needs no space
             os.posix_fallocate(file.fileno(), 0, size)
         test.equal(os.fstat(file.fileno()).st_size, size, "one that fits succeeds")
     os.unlink(office.vms + "/vast")
     test.run(["fallocate", "-l", str(size), office.vms + "/next"])      # while its blocks go
-
-
-def an_empty_bin_is_not_awaited(test, office):
-    """Clients disconnect a replica that is 4 s behind."""
-    office.take_generations(["older", "newest"], 60)
-    office.here.gluster("volume", "set", "vms", "features.trash", "on")
-    office.mounts[1].remount()
-    write(office.vms + "/image", office.free_mib() - 30)
-    began = time.monotonic()
-    test.equal(write(office.vms + "/more", 50), 50, "the guest writes on")
-    test.check(time.monotonic() - began < 4.5, f"it took {time.monotonic() - began:.1f} s")
-    test.equal(office.names(), ["newest"], "the snapshot has given way")
-
-
-def an_open_file_holds_up_no_other(test, office):
-    """The brick's file is open, as with a local client's passthrough, and so keeps its blocks."""
-    office.take_generations(["first", "second", "newest"], 60)
-    copy = office.site.json("status", "first")["details"][0]["bricks"][0]["name"]
-    with open(copy.split(":", 1)[1] + "/file", "rb"):
-        mib = office.free_mib() + 20
-        test.equal(write(office.vms + "/image", mib), mib, "the guest writes on")
-        test.equal(office.names(), ["newest"], "the next one has given way too")
 
 
 def shards_can_be_overwritten_once(test, office):
@@ -391,41 +340,6 @@ def undo_logs_leave_a_reservation_whole(test, office):
                3, "no brick has missed a write")
 
 
-def a_brick_that_waits_for_room_is_not_slow(test, office):
-    """Only one disk is full. A snapshot has the file in its trash, which is awaited in vain."""
-    office.take_generations(["older", "newest"], 60)
-    office.here.gluster("volume", "set", "home", "features.trash", "on")
-    office.mounts[0].remount()
-    write(office.home + "/deleted", 1)
-    os.unlink(office.home + "/deleted")
-    office.site.take("manual", "home")
-    write(office.disks[2].dir + "/foreign", office.free_mib(2) - 40)
-    test.equal(write(office.vms + "/image", 60), 60, "the guest writes on")
-    test.equal(office.names(), ["newest", "manual"], "the snapshot has given way")
-    test.check("far behind" not in pathlib.Path(office.mounts[1].log).read_text(errors="replace"),
-               "no brick was disconnected")
-
-
-def an_allocation_beyond_one_set_costs_nothing(test, office):
-    """It fits the volume. Blocks stay on the set of their names."""
-    for option in "features.shard-block-size 4MB", "cluster.min-free-disk 0":
-        office.here.gluster("volume", "set", "vms", *option.split())
-    office.shard_vms()
-    office.schedule()
-    for name in "first", "second", "newest":
-        for number in range(20):
-            write(f"{office.home}/{number}", 1)
-        office.take_scheduled(name)
-        test.run(["find", office.home, "-type", "f", "-delete"])
-    write(office.disks[0].dir + "/foreign", office.free_mib() - 40)
-    test.run(["fallocate", "-l", "300M", office.vms + "/image"], ok=(1,))
-    test.equal(office.names(), ["first", "second", "newest"], "none goes in vain")
-    os.unlink(office.vms + "/image")
-    test.await_true(lambda: office.free_mib() >= 38, "its blocks are freed")
-    write(office.disks[0].dir + "/more", 30)
-    test.await_true(lambda: "first" not in office.names(), "they still give way to what stays")
-
-
 def zfs_has_figures_of_its_own(test, office):
     """tests/storage/zfs_fuse.py tries the real script. This one reports 8, 1 and 20 MiB."""
     store = office.here.dir + "/devices"
@@ -453,21 +367,17 @@ esac
 
 
 CASES = [(kind, "distribute 1", case) for kind in ("xfs", "btrfs", "subvolumes")
-         for case in (figures_add_up, a_reservation_is_kept, scheduled_ones_give_way)]
+         for case in (figures_add_up, a_reservation_is_kept, scheduled_ones_stay_on_a_full_disk)]
 CASES += [("xfs", "distribute 1", zfs_has_figures_of_its_own),
           ("xfs", "distribute 1", a_reservation_is_the_volumes_own),
           ("xfs", "distribute 1", a_roomy_disk_is_rarely_looked_at),
-          ("xfs", "distribute 1", the_trash_goes_first),
-          ("xfs", "distribute 1", a_sample_is_not_the_last_word),
-          ("xfs", "distribute 1", a_vast_allocation_of_shards_costs_nothing),
-          ("xfs", "distribute 1", an_empty_bin_is_not_awaited),
-          ("xfs", "distribute 1", an_open_file_holds_up_no_other),
+          ("xfs", "distribute 1", a_list_of_sizes_reads_a_sample),
+          ("xfs", "distribute 1", a_vast_allocation_of_shards_takes_no_space),
           ("xfs", "distribute 1", shards_can_be_overwritten_once),
-          ("xfs", "replica 3", figures_add_up), ("xfs", "replica 3", scheduled_ones_give_way),
+          ("xfs", "replica 3", figures_add_up),
+          ("xfs", "replica 3", scheduled_ones_stay_on_a_full_disk),
           ("xfs", "replica 3", a_reservation_is_kept),
-          ("xfs", "disperse 3 redundancy 1", undo_logs_leave_a_reservation_whole),
-          ("xfs", "replica 3", a_brick_that_waits_for_room_is_not_slow),
-          ("xfs", "distribute 2", an_allocation_beyond_one_set_costs_nothing)]
+          ("xfs", "disperse 3 redundancy 1", undo_logs_leave_a_reservation_whole)]
 
 
 def main(test):

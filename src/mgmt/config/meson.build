@@ -14,7 +14,6 @@ mgmt_sources += files(
     'records/quota.c',
     'records/secure.c',
     'records/served.c',
-    'records/schedules.c',
     'records/shares.c',
     'records/sideline.c',
     'records/snapshot.c',

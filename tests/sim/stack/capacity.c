@@ -59,17 +59,6 @@ static uint64_t free_bytes(void)
     return (uint64_t)MAX(CAPACITY_BYTES - counted_bytes, 0);
 }
 
-enum {
-    TIGHT_S = 60 /* a commit can take that long */
-};
-
-static uint64_t tight_until_ns[HOSTS];
-
-bool capacity_was_tight(unsigned host)
-{
-    return env_now_ns() < tight_until_ns[host];
-}
-
 #define WRAP(name) typeof(name) __wrap_##name, __real_##name
 
 WRAP(env_fstatvfs);
@@ -85,8 +74,6 @@ int __wrap_env_fstatvfs(int fd, struct statvfs *ret_statvfs)
     ret_statvfs->f_bfree = ret_statvfs->f_bavail = (own_bytes ? capacity_free_on(sim_self())
                                                               : free_bytes()) /
                                                    UNIT_BYTES;
-    if (ret_statvfs->f_bfree * 100 < ret_statvfs->f_blocks * (100 - SPACE_TRASH_NONE_PERCENT))
-        tight_until_ns[sim_self()] = env_now_ns() + TIGHT_S * NS_PER_S;
     ret_statvfs->f_files = ret_statvfs->f_ffree = ret_statvfs->f_favail = CAPACITY_BYTES;
     return 0;
 }

@@ -15,7 +15,5 @@ extern unsigned capacity_taken_on[HOSTS];
 /* Not 0: this server's disk has that size instead, and each file takes the blocks that it has. */
 extern uint64_t capacity_bytes_on[HOSTS];
 uint64_t capacity_free_on(unsigned host);
-/* Whether the host has lately seen its disk too full even for a trash. */
-bool capacity_was_tight(unsigned host);
 /* How often this server's disk has no room for a new name. */
 extern unsigned capacity_refused_names_percent[HOSTS];

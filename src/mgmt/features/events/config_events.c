@@ -146,7 +146,7 @@ static void snapshots_compare(json_t *events, const struct volume *before, const
         const bool is_restored = strcmp(record->uuid, restored) == 0;
         AUTO(snapshot) ending = snapshots_mentioning(now, record->id);
         const char *disk = ending ? ending->gave_way : NULL;
-        if (disk)
+        if (disk) /* by a server of release 0.9 */
             json_array_append_new(
                 events,
                 event_with(event_new("SNAPSHOT_GAVE_WAY", now->name, record->name,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The fiber that looks at this server's file systems each second, if the pool has reservations or
- * schedules. It tells the bricks what is withheld, and lets snapshots give way. */
+/* The fiber that looks at this server's file systems each second, if the pool has reservations.
+ * It tells the bricks what is withheld. */
 #pragma once
 
 #include "mgmt/glusterd.h"

@@ -34,5 +34,4 @@ mgmt_sources += files(
     'tree.c',
     'upkeep.c',
     'view.c',
-    'yield.c',
 )

@@ -8,13 +8,12 @@
 #include <stdlib.h>
 
 #include "core/log.h"
-#include "mgmt/config/records/schedules.h"
 #include "mgmt/config/volume.h"
 #include "mgmt/features/snapshots/commands.h"
 #include "mgmt/features/snapshots/hold.h"
 #include "mgmt/features/snapshots/periods.h"
 
-#define LINE_PREFIX SCHEDULE_PREFIX
+#define LINE_PREFIX "mortar-schedule-"
 
 enum {
     NAME_BYTES_MAX = 32,

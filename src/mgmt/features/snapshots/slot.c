@@ -16,6 +16,7 @@
 #include "brick/sums_format.h"
 #include "brick/undo_dir.h"
 #include "core/env_clone.h"
+#include "core/env_extents.h"
 #include "core/env_fs.h"
 #include "fop/fragments.h"
 #include "fop/keys.h"
@@ -572,5 +573,8 @@ int slot_remove(struct slot *slot)
     AUTO_FD copy = ret ?: brick_folder_open(place, COPY_NAME);
     if (copy != -ENOENT)
         ret = folder_lock(copy);
-    return ret ?: tree_remove(store, name, slot->until_ns) ?: env_syncfs(store);
+    ret = ret ?: tree_remove(store, name, slot->until_ns) ?: env_syncfs(store);
+    if (ret == 0 && env_fs_kind(store) == ENV_FS_BTRFS)
+        env_hasten_frees(store); /* writers may be short of that space */
+    return ret;
 }

@@ -16,7 +16,11 @@
 enum {
     HEALTH_WAIT_MS = 200,
     HEALTH_AGE_S = 5,
+    SNAPSHOTS_LEAST_PERCENT = 5, /* of a disk; less is not what fills it */
+    NAMED_MAX = 5,
 };
+
+#define SNAPSHOTS_STAY "Snapshots stay when a disk is full, and writes fail."
 
 /* volume NULL: of all. */
 static long long space_sum(const json_t *fs, const char *volume, const char *kind)
@@ -276,6 +280,45 @@ static json_t *brick_space(const struct config *config, const json_t *fs, const 
                      field_number(largest, "frees"));
 }
 
+/* Those of virtual machines have shards. */
+static json_t *unreserved_guest_volumes(const struct config *config, const json_t *fs)
+{
+    json_auto_t *seen = json_object();
+    json_t *names = json_array();
+
+    for_each_in(brick, fs, "bricks") {
+        const struct volume *volume = config_volume(config, field_text(brick, "volume"));
+        if (!volume || !volume_has(volume, "features.shard") || reservation_of(volume) > 0 ||
+            json_object_get(seen, volume->name))
+            continue;
+        field_put(seen, volume->name, json_true());
+        json_array_append_new(names, json_string(volume->name));
+    }
+    return names;
+}
+
+/* NULL unless snapshots are filling the disk, and the brick's volume has a part in that. */
+static json_t *brick_pressure(const struct config *config, const json_t *fs, const json_t *brick)
+{
+    const char *volume = field_text(brick, "volume");
+    const long long size = field_number(fs, "size"), own = space_sum(fs, volume, "snapshots");
+    const long long left = field_number(fs, "for-data") + space_sum(fs, NULL, "trash") -
+                           reservations_unused(config, fs, volume);
+    json_auto_t *names = json_array();
+
+    if (left >= size / 100 * (100 - SPACE_GROW_PERCENT) || own < size / 100 ||
+        space_sum(fs, NULL, "snapshots") < size / 100 * SNAPSHOTS_LEAST_PERCENT)
+        return NULL;
+    for_each_in(copy, fs, "copies")
+        if (field_is(copy, "volume", volume) && !field_number(copy, "deleting"))
+            json_array_insert(names, 0, json_object_get(copy, "name"));
+    if (json_array_size(names) == 0)
+        return NULL;
+    return json_pack("{s:I, s:I, s:o, s:o}", "bytes", own, "left", MAX(left, 0), "snapshots",
+                     snapshot_names_join(names, NAMED_MAX), "guests",
+                     unreserved_guest_volumes(config, fs));
+}
+
 static json_t *brick_row(json_t *report, const struct volume *volume, unsigned index)
 {
     const unsigned width = volume_set_size(volume);
@@ -306,6 +349,9 @@ static void bricks_report_space(const struct config *config, const json_t *fs, j
             field_add(row, "free",
                       -MIN(field_number(row, "free"),
                            metadata + (withheld ? withheld + 2 * margin : 0)));
+        json_t *pressure = brick_pressure(config, fs, brick);
+        if (pressure)
+            field_put(space, "pressure", pressure);
         field_put(row, "space", space);
     }
 }
@@ -339,7 +385,46 @@ static void reservation_short(struct finding *f)
                 f->configured->name);
 }
 
+static const json_t *pressure_of(const json_t *brick)
+{
+    return json_object_get(json_object_get(brick, "space"), "pressure");
+}
+
+static void snapshots_fill_disk(struct finding *f)
+{
+    json_auto_t *guests = json_object(), *names = json_array();
+    const json_t *fullest = NULL;
+
+    for_each_in(set, f->volume, "sets")
+        for_each_in(brick, set, "bricks") {
+            if (json_is_object(pressure_of(brick)) &&
+                (!fullest || field_number(pressure_of(brick), "left") <
+                                 field_number(pressure_of(fullest), "left")))
+                fullest = brick;
+            for_each_in(name, pressure_of(brick), "guests")
+                field_put(guests, json_string_value(name) ?: "", json_true());
+        }
+    if (!fullest)
+        return;
+    finding_text(f,
+                 "Snapshots of volume %s take %s on the disk of brick %s, which has %s left: %s.",
+                 f->name, human_bytes(field_number(pressure_of(fullest), "bytes")).text,
+                 field_text(fullest, "name"),
+                 human_bytes(field_number(pressure_of(fullest), "left")).text,
+                 field_text(pressure_of(fullest), "snapshots"));
+    finding_fix(f, NULL, "gluster snapshot delete <SNAPSHOT>");
+    for (void *at = json_object_iter(guests); at; at = json_object_iter_next(guests, at))
+        json_array_append_new(names, json_string(json_object_iter_key(at)));
+    json_auto_t *list = snapshot_names_join(names, json_array_size(names));
+    if (json_array_size(names) > 0)
+        finding_advice(f,
+                       SNAPSHOTS_STAY " Virtual machines on these volumes would stop: %s. Give "
+                                      "each a " RESERVATION_OPTION ".",
+                       json_string_value(list) ?: "");
+}
+
 const struct finding_kind space_findings[] = {
+    { "SNAPSHOTS_FILL_DISK", SEVERITY_WARNING, SCOPE_VOLUME, snapshots_fill_disk, SNAPSHOTS_STAY },
     { "RESERVATION_SHORT", SEVERITY_WARNING, SCOPE_BRICK, reservation_short,
       "Or free space there. 'gluster pool disks' shows what takes it." },
     { 0 },

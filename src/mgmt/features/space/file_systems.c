@@ -11,12 +11,13 @@
 #include "mgmt/command/progress.h"
 #include "mgmt/command/servers.h"
 #include "mgmt/config/records/placement.h"
-#include "mgmt/config/records/schedules.h"
+#include "mgmt/config/records/snapshot.h"
 #include "mgmt/config/records/trash.h"
 #include "mgmt/features/space/measure.h"
 #include "mgmt/features/space/parts.h"
 #include "mgmt/process/script.h"
 #include "mgmt/process/services/services.h"
+#include "rpc/json_fields.h"
 
 enum {
     ASK_MS = 1000,
@@ -47,12 +48,12 @@ static json_t *directory_examine(const json_t *path)
     const json_int_t unit = (json_int_t)vfs.f_frsize, size = unit * (json_int_t)vfs.f_blocks;
     const json_int_t left = unit * (json_int_t)vfs.f_bfree;
     const json_int_t available = unit * (json_int_t)vfs.f_bavail;
-    return json_pack("{s:o, s:I, s:I, s:I, s:b, s:I, s:I}", "key",
+    return json_pack("{s:o, s:I, s:I, s:I, s:I, s:I}", "key",
                      *device ? json_stringn(device, strcspn(device, kind == ENV_FS_ZFS ? "/" : ""))
                              : json_sprintf("%llu", (unsigned long long)st.st_dev),
                      "size", size, "used", size - left, "inodes",
-                     (json_int_t)vfs.f_files - (json_int_t)vfs.f_ffree, "late", is_pooled,
-                     "available", available, "for-data", kind == ENV_FS_BTRFS ? available : left);
+                     (json_int_t)vfs.f_files - (json_int_t)vfs.f_ffree, "available", available,
+                     "for-data", kind == ENV_FS_BTRFS ? available : left);
 }
 
 struct listing {
@@ -100,7 +101,7 @@ static void bricks_add(struct listing *listing, const struct volume *volume)
 }
 
 static void copy_add(struct listing *listing, const struct snapshot *record,
-                     const struct snapshot_entry *entry, bool yields)
+                     const struct snapshot_entry *entry)
 {
     const char *store = *entry->device ? NULL : strstr(entry->copy, "/" SNAPSHOT_STORE "/");
     AUTO_FREE char *directory = store ? strndup(entry->copy, (size_t)(store - entry->copy) + 1)
@@ -108,21 +109,20 @@ static void copy_add(struct listing *listing, const struct snapshot *record,
 
     if (directory && entry_has_copy(entry) && entry->work != WORK_DONE &&
         gfid_equal(&entry->node, &listing->config->node))
-        field_append(
-            file_system_at(listing, directory, entry->path), "copies",
-            json_pack("{s:s, s:s, s:s, s:s, s:I, s:b, s:I, s:s, s:s, s:b}", "path", entry->copy,
-                      "volume", record->volume, "id", record->id, "name", record->name, "time",
-                      (json_int_t)record->time, "yields",
-                      yields && (!*entry->device || strcmp(entry->method, METHOD_ZFS) == 0),
-                      "deleting",
-                      (json_int_t)(snapshot_is(record, SNAPSHOT_DELETING) ? MAX(record->since, 1)
-                                                                          : 0),
-                      "method", entry->method, "device", entry->device, "held", record->is_held));
+        field_append(file_system_at(listing, directory, entry->path), "copies",
+                     json_pack("{s:s, s:s, s:s, s:s, s:I, s:I, s:s, s:s, s:b}", "path", entry->copy,
+                               "volume", record->volume, "id", record->id, "name", record->name,
+                               "time", (json_int_t)record->time, "deleting",
+                               (json_int_t)(snapshot_is(record, SNAPSHOT_DELETING)
+                                                ? MAX(record->since, 1)
+                                                : 0),
+                               "method", entry->method, "device", entry->device, "held",
+                               record->is_held));
 }
 
 json_t *file_systems_list(const struct config *config, uint64_t until_ns)
 {
-    json_auto_t *by_directory = json_object(), *yielding = json_object();
+    json_auto_t *by_directory = json_object();
     struct listing listing = { config, until_ns, json_pack("{s:[]}", "all"), by_directory };
     AUTO(snapshot) records = snapshots_reverse(snapshots_all(config, SNAPSHOT_ANY));
 
@@ -130,12 +130,10 @@ json_t *file_systems_list(const struct config *config, uint64_t until_ns)
         for (unsigned i = 0; i < config->volume_count; i++)
             if (volume_is_clone(config->volumes[i]) == of_clones)
                 bricks_add(&listing, config->volumes[i]);
-    for (unsigned i = 0; i < config->volume_count; i++)
-        snapshots_note_yielding(config->volumes[i], yielding);
     for_each_snapshot(record, records)
         for_each_entry(entry, record)
             for (const struct snapshot_entry *at = entry; at; at = at->former)
-                copy_add(&listing, record, at, json_object_get(yielding, record->id));
+                copy_add(&listing, record, at);
     return listing.list;
 }
 
@@ -169,7 +167,7 @@ static void tree_add(json_t *input, const json_t *tree, const char *kind)
               json_pack("{s:s, s:s}", "volume", field_text(tree, "volume"), "kind", kind));
 }
 
-/* A shared block counts for the first tree that has it, so those that may give way come last. */
+/* A shared block counts for the first tree that has it. */
 static json_t *input_of(const json_t *fs, struct measuring how)
 {
     json_t *input = json_pack("{s:s+, s:s, s:I, s:I, s:I, s:I, s:b, s:[], s:{}}", "key",
@@ -185,14 +183,9 @@ static json_t *input_of(const json_t *fs, struct measuring how)
     for_each_in(brick, fs, "bricks")
         if (!how.only)
             tree_add(input, brick, "files");
-    for (int yields = 0; yields <= 1; yields++)
-        for_each_in(copy, fs, "copies") {
-            if (command_truth(copy, "yields") != yields || *field_text(copy, "device") ||
-                (how.only && !field_is(copy, "id", how.only)))
-                continue;
+    for_each_in(copy, fs, "copies")
+        if (!*field_text(copy, "device") && (!how.only || field_is(copy, "id", how.only)))
             tree_add(input, copy, "snapshots");
-            field_add(input, "yielding", how.only ? 0 : yields);
-        }
     return input;
 }
 
@@ -219,24 +212,22 @@ static void device_measure(const struct paths *paths, json_t *fs, json_t *copy)
         if (end == start || figures[i] < 0 || figures[i] > INT64_MAX / 4)
             return;
     }
-    json_object_update_new(copy, json_pack("{s:I, s:I, s:I}", "frees", figures[0] + figures[1],
-                                           "gain", figures[0], "own", figures[0]));
+    field_put(copy, "frees", json_integer(figures[0] + figures[1]));
     field_put(fs, "outside", json_integer(MAX(field_number(fs, "outside"), figures[2])));
 }
 
 void file_system_measure(struct glusterd *glusterd, json_t *fs, struct measuring how)
 {
     static const char *const of_brick[][2] = { { "unshared", "firm" }, { "bytes", "bytes" }, {} };
-    static const char *const of_copy[][2] = {
-        { "frees", "frees" }, { "own", "own" }, { "gain", "yields" }, { "estimated", "sampled" }, {}
-    };
+    static const char *const of_copy[][2] = { { "frees", "frees" },
+                                              { "estimated", "sampled" },
+                                              {} };
     json_auto_t *input = input_of(fs, how);
     json_auto_t *result = measurement_get(input, how.waits, how.until_ns);
     json_t *trees = json_object_get(result, "trees");
     const bool is_current = measurement_matches(result, input);
     const bool is_recent = (uint64_t)field_number(result, "start-ns") >= how.since_ns;
 
-    field_put(fs, "current", json_boolean(is_current));
     field_put(fs, "fresh",
               json_boolean(is_current ? is_recent || field_number(result, "seconds") > 0
                                       : result && is_recent && !how.is_whole));

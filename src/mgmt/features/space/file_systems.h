@@ -3,17 +3,15 @@
  *
  *     key, name, size, used, inodes   `name` is for people; a ZFS pool counts as one file system
  *     available, for-data             as df shows it; what a brick can really fill
- *     late                            it reports freed space late
  *     bricks   [{path, volume, index}]
- *     copies   [{path, volume, id, name, time, yields, deleting, method, device}], newest first
+ *     copies   [{path, volume, id, name, time, deleting, method, device, held}], newest first
  *
- * A measurement adds `unshared` and `bytes` to each brick; `frees`, `own`, `gain` and `estimated`
- * to each copy; and:
+ * A measurement adds `unshared` and `bytes` to each brick; `frees` and `estimated` to each copy;
+ * and:
  *
  *     space     see account_divide
  *     outside   the bytes of ZFS's snapshots, which are no part of `used`
- *     fresh     the figures are as recent as was asked for
- *     current   they are about the present bricks and copies */
+ *     fresh     the figures are as recent as was asked for */
 #pragma once
 
 #include "mgmt/config/config.h"

@@ -46,7 +46,6 @@ static struct {
 
 struct ranges {
     size_t count;
-    bool is_partial; /* some are missing */
     struct range {
         uint64_t start, end;
     } all[RANGES_MAX];
@@ -77,43 +76,8 @@ static uint64_t ranges_merge(struct ranges *ranges)
     return bytes;
 }
 
-/* How much of that range the merged ranges cover. */
-static uint64_t ranges_overlap(const struct ranges *ranges, struct range range)
-{
-    size_t low = 0, high = ranges->count;
-    uint64_t bytes = 0;
-
-    while (low < high) {
-        const size_t middle = low + (high - low) / 2;
-        if (ranges->all[middle].end <= range.start)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    for (; low < ranges->count && ranges->all[low].start < range.end; low++)
-        bytes += MIN(ranges->all[low].end, range.end) - MAX(ranges->all[low].start, range.start);
-    return bytes;
-}
-
-/* The data of a snapshot that may give way, as far as no tree that stays has it. */
-struct yield {
-    const struct ranges *kept;
-    bool frees_whole_extents; /* btrfs keeps an extent for as long as any part is used */
-    uint64_t bytes;
-};
-
-static void yield_add(struct yield *yield, const struct env_extent *extent)
-{
-    const struct range range = { extent->address, extent->address + extent->bytes };
-    const uint64_t kept = !extent->is_shared        ? 0
-                          : yield->kept->is_partial ? extent->bytes
-                                                    : ranges_overlap(yield->kept, range);
-
-    yield->bytes += kept && yield->frees_whole_extents ? 0 : extent->bytes - kept;
-}
-
-/* Returns the file's shared bytes, or -errno if it has no map. `yield` may be NULL. */
-static int64_t ranges_add(struct ranges *ranges, int dir, const char *name, struct yield *yield)
+/* Returns the file's shared bytes, or -errno if it has no map. */
+static int64_t ranges_add(struct ranges *ranges, int dir, const char *name)
 {
     AUTO_FD fd = env_openat(dir, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0);
     struct env_extent extents[EXTENTS_BATCH];
@@ -124,16 +88,12 @@ static int64_t ranges_add(struct ranges *ranges, int dir, const char *name, stru
         count = env_extents(fd, offset, extents, EXTENTS_BATCH);
         for (const struct env_extent *at = extents; at < extents + MAX(count, 0); at++) {
             offset = at->offset + at->bytes;
-            if (yield)
-                yield_add(yield, at);
             bytes += at->is_shared ? at->bytes : 0;
-            ranges->is_partial |= at->is_shared && ranges->count == RANGES_MAX;
             if (at->is_shared && ranges->count < RANGES_MAX)
                 ranges->all[ranges->count++] = (struct range){ at->address,
                                                                at->address + at->bytes };
         }
     }
-    ranges->is_partial |= count < 0 && count != -EOPNOTSUPP && count != -ENOENT;
     return count < 0 && offset == 0 ? count : (int64_t)bytes;
 }
 
@@ -156,8 +116,6 @@ static uint64_t speculative_bytes(int dir, const char *name, const struct stat *
 
 struct sample {
     struct ranges *shared; /* NULL: no memory */
-    struct yield *yield;   /* NULL: the tree stays */
-    unsigned buckets_max, buckets;
     uint64_t files_max, files, bytes, unshared, linked, speculative;
     double squares; /* of each file's bytes */
 };
@@ -171,12 +129,8 @@ static int handle_measure(int dir, const char *name, bool is_directory, void *ar
         return 0;
     const uint64_t bytes = (uint64_t)st.st_blocks * SECTOR_BYTES + INODE_BYTES;
     const bool has_data = S_ISREG(st.st_mode) && st.st_blocks > 0;
-    const int64_t mapped = has_data && sample->shared
-                               ? ranges_add(sample->shared, dir, name, sample->yield)
-                               : 0;
+    const int64_t mapped = has_data && sample->shared ? ranges_add(sample->shared, dir, name) : 0;
     const uint64_t shared = (uint64_t)MAX(mapped, 0);
-    if (sample->yield && mapped == -EOPNOTSUPP) /* such a file system shares nothing */
-        sample->yield->bytes += bytes - INODE_BYTES;
     sample->files += !is_directory;
     results.files += !is_directory;
     sample->bytes += bytes;
@@ -211,7 +165,7 @@ static int own_file_measure(int dir, const char *name, bool is_directory, void *
     const uint64_t names = is_directory || !st.st_nlink ? 1 : st.st_nlink;
     const uint64_t bytes = (uint64_t)st.st_blocks * SECTOR_BYTES + INODE_BYTES;
     const bool may_share = own->shared && S_ISREG(st.st_mode) && st.st_blocks > 0 && names == 1;
-    const int64_t mapped = may_share ? ranges_add(own->shared, dir, name, NULL) : 0;
+    const int64_t mapped = may_share ? ranges_add(own->shared, dir, name) : 0;
     const uint64_t shared = (uint64_t)MAX(mapped, 0);
     own->bytes += (bytes - MIN(bytes, shared)) / names;
     if (--own->files_left == 0)
@@ -264,14 +218,10 @@ static double sample_take(struct sample *sample, int store)
         if (level < 0 || dir_each(level, bucket_note, exists) < 0)
             continue;
         for (unsigned low = 0; low < FAN_OUT; low++) {
-            const unsigned done = high * FAN_OUT + low;
-            const bool is_last = sample->buckets_max && done >= sample->buckets_max;
-            AUTO_FD bucket = exists[low] && !is_last ? bucket_open(sample, level, low) : -ENOENT;
-            if (is_last || (bucket >= 0 && dir_each(bucket, handle_measure, sample) >= 0 &&
-                            sample->files >= sample->files_max)) {
-                sample->buckets = is_last ? sample->buckets_max : done + 1;
-                return (double)(FAN_OUT * FAN_OUT) / sample->buckets;
-            }
+            AUTO_FD bucket = exists[low] ? bucket_open(sample, level, low) : -ENOENT;
+            if (bucket >= 0 && dir_each(bucket, handle_measure, sample) >= 0 &&
+                sample->files >= sample->files_max)
+                return (double)(FAN_OUT * FAN_OUT) / (high * FAN_OUT + low + 1);
         }
     }
     return 1;
@@ -286,17 +236,14 @@ static json_t *tree_measure(const char *path, struct sample sample)
     const uint64_t own = sample.unshared +
                          (sample.shared ? ranges_merge(sample.shared) - earlier : 0);
 
-    return json_pack("{s:I, s:I, s:I, s:I, s:b, s:I, s:i, s:I, s:I, s:b, s:I}", "bytes",
+    return json_pack("{s:I, s:I, s:I, s:I, s:b, s:I, s:I, s:b, s:I}", "bytes",
                      (json_int_t)(factor * (double)sample.bytes), "unshared",
                      (json_int_t)(factor * (double)sample.unshared), "linked",
                      (json_int_t)(factor * (double)sample.linked), "own",
                      (json_int_t)(factor * (double)own) +
                          (json_int_t)own_files_measure(store, &sample),
-                     "sampled", factor > 1, "files", (json_int_t)sample.files, "buckets",
-                     (int)sample.buckets, "frees", (json_int_t)(factor * (double)sample.unshared),
-                     "yields",
-                     sample.yield ? (json_int_t)(factor * (double)sample.yield->bytes) : 0, "found",
-                     store >= 0, "firm",
+                     "sampled", factor > 1, "files", (json_int_t)sample.files, "frees",
+                     (json_int_t)(factor * (double)sample.unshared), "found", store >= 0, "firm",
                      (json_int_t)(factor * (double)(sample.unshared - sample.speculative)));
 }
 
@@ -381,29 +328,11 @@ uint64_t measured_files(void)
     return results.files;
 }
 
-/* A snapshot can be compared with its volume's other trees only where all have been sampled. */
-static unsigned common_buckets(const json_t *disk, const json_t *trees, const char *path)
-{
-    const json_t *owners = json_object_get(disk, "owners");
-    const char *volume = field_text(json_object_get(owners, path), "volume");
-    long long least = FAN_OUT * FAN_OUT;
-
-    for_each_in(other, disk, "trees") {
-        const char *name = json_string_value(other);
-        const long long buckets = field_number(json_object_get(trees, name), "buckets");
-        if (buckets && field_is(json_object_get(owners, name), "volume", volume))
-            least = MIN(least, buckets);
-    }
-    return (unsigned)least;
-}
-
-static json_t *trees_measure(const json_t *disk, enum env_fs_kind kind)
+static json_t *trees_measure(const json_t *disk)
 {
     static const struct job_type type = { .name = "measure-disk", .unit = "bricks" };
     AUTO_FREE struct ranges *shared = calloc(1, sizeof(*shared)); /* untouched pages cost nothing */
-    AUTO_FREE struct ranges *kept = calloc(1, sizeof(*kept));
     const size_t count = field_count(disk, "trees");
-    const size_t staying = count - MIN(count, (size_t)field_number(disk, "yielding"));
     const uint64_t files_max = command_truth(disk, "whole")
                                    ? INT64_MAX
                                    : DISK_FILES_MAX / (count ?: 1) + TREE_FILES_MIN;
@@ -413,19 +342,9 @@ static json_t *trees_measure(const json_t *disk, enum env_fs_kind kind)
     job_begin(&job, &type, &(struct job_target){ .subject = field_text(disk, "directory") });
     for_each_in(item, disk, "trees") {
         const char *path = json_string_value(item);
-        struct yield yield = { kept, kind == ENV_FS_BTRFS, 0 };
-        struct sample sample = { shared, .files_max = files_max };
-        if (item_index == staying && shared && kept) {
-            ranges_merge(shared);
-            memcpy(kept, shared,
-                   offsetof(struct ranges, all) + shared->count * sizeof(struct range));
-        }
-        if (item_index >= staying && kept) {
-            sample.yield = &yield;
-            sample.buckets_max = common_buckets(disk, trees, path);
-        }
         job_progress(&job, item_index, count);
-        field_put(trees, path, tree_measure(path, sample));
+        field_put(trees, path,
+                  tree_measure(path, (struct sample){ shared, .files_max = files_max }));
     }
     return trees;
 }
@@ -434,15 +353,14 @@ static json_t *disk_measure(const json_t *disk)
 {
     AUTO_FD directory = dir_open(AT_FDCWD, field_text(disk, "directory"), 0);
     const uint64_t start_ns = env_now_ns();
-    json_t *trees = trees_measure(disk, env_fs_kind(directory));
+    json_t *trees = trees_measure(disk);
 
     trees_scale(trees, field_number(disk, "used"), env_fs_kind(directory));
-    result_put(disk, json_pack("{s:I, s:I, s:b, s:I, s:I, s:I, s:I, s:o}", "used",
+    result_put(disk, json_pack("{s:I, s:I, s:b, s:I, s:I, s:I, s:o}", "used",
                                field_number(disk, "used"), "inodes", field_number(disk, "inodes"),
                                "shares", directory_has_reflinks(directory), "start-ns",
                                (json_int_t)start_ns, "end-ns", (json_int_t)env_now_ns(), "seconds",
-                               (json_int_t)((env_now_ns() - start_ns) / NS_PER_S), "yielding",
-                               field_number(disk, "yielding"), "trees", trees));
+                               (json_int_t)((env_now_ns() - start_ns) / NS_PER_S), "trees", trees));
     return json_object();
 }
 
@@ -456,7 +374,7 @@ bool measurement_matches(const json_t *result, const json_t *disk)
             return false;
         at = json_object_iter_next(trees, at);
     }
-    return trees && !at && field_number(result, "yielding") == field_number(disk, "yielding");
+    return trees && !at;
 }
 
 static bool is_due(const json_t *result, const json_t *disk, bool is_for_plan)

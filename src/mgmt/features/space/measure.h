@@ -11,7 +11,6 @@
  * counts for the first. These are optional:
  *
  *     key       under which the result is kept, in place of the directory
- *     yielding  so many of the last trees may give way; "owners" then has {PATH: {volume}}
  *     since-ns  an older result is renewed, unless measuring is slow
  *     whole     all files are read instead of a sample
  *
@@ -20,8 +19,8 @@
  *     used     of the disk, at that time
  *     shares   whether the file system has reflinks
  *     trees    {PATH: {bytes, unshared, linked, own}}; see struct tree_size. Each also has
- *              "frees", if it alone were deleted, and "yields", its data that no staying tree has.
- *              "firm" is "frees" without XFS's speculative preallocations
+ *              "frees", if it alone were deleted, and "firm", which is that without XFS's
+ *              speculative preallocations
  *
  * is_for_plan: a disk that is measured quickly is measured now. */
 json_t *measurement_get(json_t *disk, bool is_for_plan, uint64_t until_ns);

@@ -347,9 +347,9 @@ static uint64_t allocation_bytes(const struct change *change, const struct iatt 
                : 0;
 }
 
-/* A brick sees one block at a time. It would fill up, and have snapshots deleted, for an allocation
- * that fails in the end. The blocks of a file that was just removed are still being freed, so this
- * waits while the free space grows. */
+/* A brick sees one block at a time. It would fill up for an allocation that fails in the end. The
+ * blocks of a file that was just removed are still being freed, so this waits while the free space
+ * grows. */
 static bool exceeds_free_space(struct shard_op *op, uint64_t needed)
 {
     uint64_t earlier = UINT64_MAX;

@@ -651,7 +651,7 @@ static int write_in_turn(struct posix *posix, struct call *call, const struct io
 
     const bool appends = (in->flags | io->flags) & O_APPEND;
     int ret = room_admit(posix, call, (struct room_claim){
-        io->fd, appends ? INT64_MAX / 4 : in->offset, in->payload.bytes, .is_write = true });
+        io->fd, appends ? INT64_MAX / 4 : in->offset, in->payload.bytes, true, in->xdata });
     if (ret < 0)
         return ret;
     ret = appends ? append_id_get(in->xdata, &id) : 0;
@@ -926,7 +926,7 @@ static int space_change_open(struct space *space)
     if (space->mode >= 0 && !(space->mode & FALLOC_FL_PUNCH_HOLE) &&
         room_admit(space->posix, space->call,
                    (struct room_claim){ space->io.fd, space->offset, space->size, false,
-                                        dict_get(space->xdata, SHARD_TENTATIVE_KEY) != NULL }) < 0)
+                                        space->xdata }) < 0)
         return -ENOSPC;
     bool is_exclusive = dict_get(space->xdata, SHARD_WRITE_KEY) ||
                         migration_is_guarded(space->xdata);

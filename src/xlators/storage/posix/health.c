@@ -84,6 +84,7 @@ static void reserve_hop(void *arg)
 {
     quarantine_trim(arg, 0);
     reserve_check(arg);
+    room_review(arg);
     appends_rest(arg);
     ageing_save(arg);
 }

@@ -4,26 +4,25 @@
 
 #include <errno.h>
 
+#include "brick/layout.h"
+#include "brick/own_files.h"
 #include "core/env_clone.h"
 #include "core/env_extents.h"
 #include "core/env_fs.h"
 #include "fop/space_limits.h"
-#include "graph/upcall.h"
 #include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/quarantine/quarantine.h"
 #include "xlators/storage/posix/unlinked.h"
 
 enum {
-    WATCH_S = 10,
-    WAIT_LIMIT_S = 25, /* below the time after which a guest resets its disk */
-    VERDICT_S = 5,
-    POLL_MS = 50,
     CREDIT_MS = 100,
     CREDIT_DIVISOR = 16,         /* other bricks may be writing too */
     BTRFS_SLACK_MAX = 256 << 20, /* it refuses writes before it reports that nothing is available */
     EXTENTS_BATCH = 32,
     SECTOR_BYTES = 512,
 };
+
+#define NEAR_BYTES (64LL << 30) /* more than is written between two reviews */
 
 struct admission {
     struct posix *posix;
@@ -120,53 +119,13 @@ static void admission_hop(void *arg)
     posix->room.credit_until_ns = env_now_ns() + CREDIT_MS * NS_PER_MS;
 }
 
-static bool has_hope(const struct room *room, const struct admission *admission)
+/* A copy of data that the volume has already is not refused here. Mortar's other work may use the
+ * reserve. */
+static bool is_exempt(const struct room *room, const struct call *call, const struct dict *xdata)
 {
-    return env_now_ns() < room->watched_until_ns &&
-           (env_now_ns() >= room->verdict_until_ns ||
-            (uint64_t)admission->lacking <= room->freeable_bytes);
-}
-
-/* Or it would take this brick for a slow one, and go on without it. */
-static void client_notify(struct posix *posix, const struct client *client)
-{
-    struct upcall notice = { .gfid = gfid_root,
-                             .contention = CONTENTION_INODELK,
-                             .domain = ROOM_WAIT_KEY,
-                             .name = "",
-                             .clients = &client,
-                             .client_count = 1 };
-
-    if (client)
-        xlator_notify(posix->xl, EVENT_UPCALL, &notice);
-}
-
-static void room_await(struct room *room, const struct call *call, struct admission *admission)
-{
-    const uint64_t until_ns = env_now_ns() + WAIT_LIMIT_S * NS_PER_S;
-    uint64_t notice_ns = 0;
-
-    room->waiters++;
-    while (admission->lacking > 0 && has_hope(room, admission) && env_now_ns() < until_ns) {
-        room->needed_bytes = MAX((uint64_t)room->needed_bytes, (uint64_t)admission->needed);
-        if (env_now_ns() >= notice_ns) {
-            notice_ns = env_now_ns() + ROOM_NOTICE_EVERY_S * NS_PER_S;
-            client_notify(admission->posix, call->client);
-        }
-        if (!posix_pause(admission->posix, POLL_MS * NS_PER_MS, "room on the disk"))
-            break;
-        hop(pool_default(), admission_hop, admission);
-    }
-    room->needed_bytes = 0; /* the other waiters note theirs again */
-    room->relieved += admission->lacking <= 0;
-    room->waiters--;
-}
-
-/* A copy of data that the volume has already is neither delayed nor refused here. */
-static bool is_exempt(const struct room *room, const struct call *call)
-{
-    return call->pid == PID_SELF_HEAL || call->pid == PID_REBALANCE ||
-           (room->withheld_bytes == 0 && env_now_ns() >= room->watched_until_ns);
+    if (room->withheld_bytes > 0)
+        return call->pid == PID_SELF_HEAL || call->pid == PID_REBALANCE;
+    return !room->guards_reserve || call->pid < 0 || posix_is_internal(xdata);
 }
 
 int room_admit(struct posix *posix, const struct call *call, struct room_claim request)
@@ -174,36 +133,53 @@ int room_admit(struct posix *posix, const struct call *call, struct room_claim r
     struct room *room = &posix->room;
     struct admission admission = { posix, request, .needed = (int64_t)request.bytes };
 
-    if (is_exempt(room, call) || request.offset > INT64_MAX / 4 || request.bytes > INT64_MAX / 4)
+    if (is_exempt(room, call, request.xdata) || request.offset > INT64_MAX / 4 ||
+        request.bytes > INT64_MAX / 4)
         return 0;
     if (env_now_ns() >= room->credit_until_ns ||
         atomic_fetch_sub(&room->credit_bytes, (int64_t)request.bytes) < (int64_t)request.bytes)
         hop(pool_default(), admission_hop, &admission);
-    if (admission.lacking > 0 && !request.is_tentative)
-        room_await(room, call, &admission);
-    /* An allocation that fails would fill the disk for a moment, and cost snapshots. */
-    if (admission.lacking > 0 && (room->withheld_bytes > 0 || !request.is_write))
+    if (admission.lacking > 0)
         return -ENOSPC;
-    room->tentative += request.is_tentative && admission.needed > 0;
     if (posix->fs_kind == ENV_FS_BTRFS && request.is_write && admission.needed > 0)
         room->unsettled_bytes += request.bytes;
     return 0;
 }
 
+static int name_refuse(const char *name, void *arg)
+{
+    (void)name;
+    (void)arg;
+    return -ENOTEMPTY;
+}
+
+/* Or is the brick of a clone, which lies among them. */
+static bool has_snapshots(const struct posix *posix)
+{
+    AUTO_FD store = env_openat(posix->root_fd, "../" BRICK_SNAPSHOT_STORE,
+                               O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC, 0);
+
+    return strstr(posix->directory, "/" BRICK_SNAPSHOT_STORE "/") ||
+           (store >= 0 && dir_names_each(store, name_refuse, NULL) == -ENOTEMPTY);
+}
+
+/* Otherwise a brick looks at its reserve only now and then, and lets every overwrite pass. A
+ * program could then take the last block, without which nothing can be restored. */
+void room_review(struct posix *posix)
+{
+    posix->room.guards_reserve = has_snapshots(posix) && spare_bytes(posix) < NEAR_BYTES;
+}
+
 struct question {
     struct posix *posix;
-    int64_t wanted, spare;
-    bool has_removals;
+    int64_t spare;
 };
 
 static void question_hop(void *arg)
 {
     struct question *question = arg;
 
-    if (question->has_removals && question->posix->fs_kind == ENV_FS_BTRFS &&
-        spare_bytes(question->posix) < question->wanted)
-        env_hasten_frees(question->posix->root_fd);
-    question->spare = true_spare_bytes(question->posix, question->wanted) +
+    question->spare = true_spare_bytes(question->posix, 0) +
                       (int64_t)question->posix->awaited_bytes;
     reserve_check(question->posix);
 }
@@ -218,28 +194,13 @@ static int64_t bytes_in(const json_t *request, const char *key)
 
 int room_ask(struct posix *posix, const json_t *request, json_t *answer)
 {
-    const int64_t withheld = bytes_in(request, "withheld"),
-                  freeable = bytes_in(request, "freeable");
-    struct question question = { posix, bytes_in(request, "headroom"),
-                                 .has_removals = json_is_true(
-                                     json_object_get(request, "removed")) };
+    const int64_t withheld = bytes_in(request, "withheld");
+    struct question question = { .posix = posix };
     struct room *room = &posix->room;
 
-    if (withheld >= 0) {
-        if (atomic_exchange(&room->withheld_bytes, (uint64_t)withheld) < (uint64_t)withheld)
-            room->credit_until_ns = 0;
-        room->watched_until_ns = json_is_true(json_object_get(request, "watched"))
-                                     ? env_now_ns() + WATCH_S * NS_PER_S
-                                     : 0;
-    }
-    if (freeable >= 0) {
-        room->freeable_bytes = (uint64_t)freeable;
-        room->verdict_until_ns = env_now_ns() + VERDICT_S * NS_PER_S;
-    }
+    if (withheld >= 0 &&
+        atomic_exchange(&room->withheld_bytes, (uint64_t)withheld) < (uint64_t)withheld)
+        room->credit_until_ns = 0;
     hop(pool_default(), question_hop, &question);
-    json_t *fields = json_pack("{s:I, s:I, s:I, s:I}", "spare", (json_int_t)question.spare,
-                               "needed", room->waiters ? (json_int_t)room->needed_bytes : 0,
-                               "relieved", (json_int_t)room->relieved, "tentative",
-                               (json_int_t)room->tentative);
-    return json_object_update_new(answer, fields) < 0 ? -ENOMEM : 0;
+    return json_object_set_new(answer, "spare", json_integer(question.spare)) < 0 ? -ENOMEM : 0;
 }

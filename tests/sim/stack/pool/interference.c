@@ -114,13 +114,6 @@ static void a_schedule_that_changes_deletes_nothing_by_its_old_count(void)
     interfere_at("verb", "finish", schedule_request(world_seed % 2 ? 5 : 0));
 }
 
-static void snapshot_order(const char *verb, const char *name)
-{
-    demand(admin_run(json_pack("{s:s, s:s, s:s, s:b}", "command", "snapshot", "verb", verb, "name",
-                               name, "force", true)),
-           verb);
-}
-
 static bool snapshot_exists(const struct snapshot *record)
 {
     AUTO(snapshot) now = snapshot_get(pool_config, record->id);
@@ -129,7 +122,7 @@ static bool snapshot_exists(const struct snapshot *record)
 }
 
 /* All servers may be short at once, and one may crash. The audit judges each deletion. */
-static void scheduled_snapshots_give_way_oldest_first(void)
+static void scheduled_snapshots_stay_on_a_full_disk(void)
 {
     audited_begin();
     for (unsigned name = NAME_B; name <= NAME_D; name++)
@@ -142,24 +135,13 @@ static void scheduled_snapshots_give_way_oldest_first(void)
     demand(admin_run(rarely), "snapshot schedule");
     sleep_ms(5000);
     AUTO(snapshot) records = snapshots_of(pool_volume(), SNAPSHOT_READY);
-    const struct snapshot *held = chance(2) ? records : records->next;
-    snapshot_order("hold", held->name);
     for (unsigned brick = chance(3); brick < 3; brick++)
         capacity_taken_on[admin_server(brick)] = 98;
     if (chance(2))
         faults_strike_server(chance(4000) * NS_PER_MS);
-    for (unsigned waited_ms = 0; snapshot_count(pool_volume()) > 2; waited_ms += 20, sleep_ms(20)) {
-        bool has_older = false;
-        demand(waited_ms < 300000, "giving way");
-        for_each_snapshot(record, records) {
-            demand(!has_older || snapshot_exists(record), "deleting the oldest first");
-            has_older |= record != held && snapshot_exists(record);
-        }
-    }
-    sleep_ms(30000);
+    sleep_ms(60000);
     for_each_snapshot(record, records)
-        demand(snapshot_exists(record) == (record == held || !record->next),
-               "keeping the right ones");
+        demand(snapshot_exists(record), "keeping every snapshot");
     memset(capacity_taken_on, 0, sizeof(capacity_taken_on));
     while (!faults_are_over())
         sleep_ms(250);
@@ -170,6 +152,6 @@ const struct scenario interference_scenarios[] = {
     { "repair-without-dns", a_new_brick_stays_during_a_dns_outage },
     { "health-of-empty-brick", an_empty_brick_of_a_dispersed_set_is_not_healthy },
     { "schedule-during-snapshot", a_schedule_that_changes_deletes_nothing_by_its_old_count },
-    { "snapshots-give-way", scheduled_snapshots_give_way_oldest_first },
+    { "snapshots-stay", scheduled_snapshots_stay_on_a_full_disk },
     { 0 },
 };

@@ -108,25 +108,14 @@ void pool_snapshots_unschedule(void)
 
 /* --- each commit ------------------------------------------------------------------------------ */
 
-/* The server that decides has a disk that is nearly full, or has had one a moment ago. */
-static void yield_audit(const struct snapshot *record, long long newer)
-{
-    if (!record->schedule || keep_count() == 0 || newer == 0)
-        wrong("snapshot %s gives way, but no schedule has a newer one", record->name);
-    if (!capacity_was_tight(sim_self()))
-        wrong("snapshot %s gives way on host %u, which has room", record->name, sim_self());
-}
-
-static void deletion_audit(const struct snapshot *record, bool gives_way)
+static void deletion_audit(const struct snapshot *record)
 {
     long long newer = 0;
 
     for_each_snapshot(other, record->next)
         newer += other->schedule && snapshot_is(other, SNAPSHOT_READY);
     world_note("LEADER: snapshot %s is deleted", record->name);
-    if (gives_way)
-        yield_audit(record, newer);
-    else if (!record->schedule || keep_count() == 0 || newer < keep_count())
+    if (!record->schedule || keep_count() == 0 || newer < keep_count())
         wrong("snapshot %s expires early: %lld are newer, and the schedule keeps %lld",
               record->name, newer, keep_count());
 }
@@ -142,7 +131,7 @@ static void record_audit(const struct snapshot *before, const struct snapshot *a
     if (before->is_held && !snapshot_is(after, SNAPSHOT_READY))
         wrong("snapshot %s is deleted although it is held", before->name);
     if (!snapshot_is(after, SNAPSHOT_READY) && sim_self() != MANAGER)
-        deletion_audit(before, after && after->gave_way);
+        deletion_audit(before);
     if (after && before->repair.is_running != after->repair.is_running)
         world_note("LEADER: the repair of snapshot %s %s %s", after->name,
                    after->repair.is_running ? "begins" : "ends", after->repair_error ?: "");

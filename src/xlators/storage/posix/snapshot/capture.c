@@ -311,6 +311,7 @@ static int release(struct posix *posix, json_t *answer)
     }
     const uint64_t pause_us = (env_now_ns() - capture->held_ns) / NS_PER_US;
     json_object_set_new(answer, "pause-us", json_integer((json_int_t)pause_us));
+    posix->room.guards_reserve = true; /* until the next review */
     return capture_start(posix);
 }
 
