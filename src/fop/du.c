@@ -10,8 +10,8 @@
 #include "rpc/json_name.h"
 
 enum {
-    ENTRY_TEXT_SIZE = 80, /* without the name */
-    ENTRY_NUMBERS = 5,
+    ENTRY_TEXT_SIZE = 96, /* without the name */
+    ENTRY_NUMBERS = 6,    /* the last is optional */
     DIGIT_BITS = 6,
     DIGITS = 1 << DIGIT_BITS,
 };
@@ -72,8 +72,8 @@ json_t *du_entry_to_json(const char *name, const struct du_entry *entry)
     assert(strlen(name) <= NAME_MAX);
     memcpy(halves, &entry->gfid, sizeof(halves));
     const uint64_t numbers[ENTRY_NUMBERS] = { be64toh(halves[0]), be64toh(halves[1]), entry->mode,
-                                              entry->uid, entry->version };
-    for (size_t i = 0; i < ENTRY_NUMBERS; i++)
+                                              entry->uid,         entry->version,     entry->data };
+    for (size_t i = 0; i < ENTRY_NUMBERS - (size_t)!entry->data; i++)
         end = number_put(end, numbers[i]);
     end = stpcpy(stpcpy(end, "/"), json_string_value(escaped));
     return json_stringn_nocheck(text, (size_t)(end - text));
@@ -82,14 +82,15 @@ json_t *du_entry_to_json(const char *name, const struct du_entry *entry)
 /* Returns the escaped name. NULL: the text is malformed. */
 static const char *entry_parse(const char *text, struct du_entry *ret_entry)
 {
-    uint64_t numbers[ENTRY_NUMBERS];
+    uint64_t numbers[ENTRY_NUMBERS] = { 0 };
 
-    for (size_t i = 0; i < ENTRY_NUMBERS; i++)
+    for (size_t i = 0; i < ENTRY_NUMBERS - 1 || (i < ENTRY_NUMBERS && strchr(text + 1, '/')); i++)
         if (!(text = number_get(text, &numbers[i])))
             return NULL;
     *ret_entry = (struct du_entry){ .mode = (uint32_t)numbers[2],
                                     .uid = (uint32_t)numbers[3],
-                                    .version = numbers[4] };
+                                    .version = numbers[4],
+                                    .data = numbers[5] };
     const uint64_t halves[] = { htobe64(numbers[0]), htobe64(numbers[1]) };
     memcpy(&ret_entry->gfid, halves, sizeof(ret_entry->gfid));
     return text + 1;

@@ -34,10 +34,18 @@ struct du_usage {
     uint64_t bytes, unchanged_bytes, files;
 };
 
+enum { /* the lowest bits of an entry's data */
+    DU_DATA_KNOWN = 1,
+    DU_DATA_EXACT = 2,   /* without it, different digests prove nothing */
+    DU_DATA_SHARDED = 4, /* further blocks have entries of their own */
+    DU_DATA_FLAGS = 7,
+};
+
 struct du_entry {
     gfid_t gfid;
     uint32_t mode, uid;
     uint64_t version; /* a digest that is the same on every brick, and differs after a change */
+    uint64_t data;    /* if it was asked for, one of the contents and xattrs; else 0 */
 };
 
 struct du_event {

@@ -33,6 +33,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         ret = du_merge_run(merge);
     }
     json_auto_t *result = ret == 0 ? du_merge_result(merge) : NULL;
+    json_auto_t *changed = json_object(), *others = json_object();
+    struct du_verdicts verdicts = { changed, others, others, others };
+    if (result && diff && du_diff_judge(diff, false, &verdicts) == 0)
+        du_diff_conclude(diff, &verdicts);
     if (result && diff && du_diff_report(diff, result) == 0)
         assert((long long)field_count(result, "changes") <= field_number(result, "count"));
     long long larger = INT64_MAX;

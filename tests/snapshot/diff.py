@@ -16,6 +16,7 @@ import schema
 import trees
 
 SHARDED = {"features.shard": "on", "features.shard-block-size": "4MB"}
+TIMES = "trusted.glusterfs.mdata"
 
 
 def changes(site, *words):
@@ -74,6 +75,37 @@ def each_kind_is_listed(site, name):
     site.refuses(f"snapshot diff {before} missing", "does not exist")
     site.refuses(f"snapshot diff {before} {before}", "two different snapshots")
     site.snapshot("deactivate", before)
+
+
+def a_write_without_a_time_is_found(site, name):
+    """The bricks get back the stored times from before the write, as a crash can leave them."""
+    def on_bricks(file):
+        return [path for brick in site.bricks[name] if os.path.exists(path := brick.dir + file)]
+
+    test, mount, offsets = site.test, site.mount(name), {"/small": 1, "/image": 9 * support.MIB}
+    good = os.urandom(10 * support.MIB)
+    os.mkdir(mount.dir + "/times")
+    for file in *offsets, "/noted", "/untouched":
+        support.write_synced(f"{mount.dir}/times{file}", good[:99 if file == "/small" else None])
+    site.take(before := name + "-times", name)
+    test.equal(site.json("diff", before)["warnings"], [], "fresh files are no sign of a crash")
+    stored = {path: os.getxattr(path, TIMES) for file in (*offsets, "/noted")
+              for path in on_bricks("/times" + file)}
+    for file, offset in offsets.items():
+        healing.write(f"{mount.dir}/times{file}", b"BAD", offset)
+    os.setxattr(mount.dir + "/times/noted", "user.note", b"BAD")
+    mount.umount()
+    site.here.gluster("volume", "stop", name)
+    for path, value in stored.items():
+        os.setxattr(path, TIMES, value)
+    site.here.gluster("volume", "start", name)
+    test.equal(changes(site, before, "/times"),
+               [("changed", None, "/times" + file) for file in ("/image", "/noted", "/small")],
+               "what differs")
+    test.equal(site.json("restore", before, "/times")["restored"], 3, "what is restored")
+    top = site.mount(name).dir + "/times"
+    test.check((healing.read(top + "/image"), healing.read(top + "/small"),
+                os.listxattr(top + "/noted")) == (good, good[:99], []), "they are as before")
 
 
 def a_killed_diff_leaves_no_snapshot_active(site, name):
@@ -170,6 +202,8 @@ def main(test):
         with test.step(f"{name}: each kind is listed", limit=120):
             site.bricks[name] = list(site.volume(name, volume_type, options).bricks)
             each_kind_is_listed(site, name)
+        with test.step(f"{name}: a write without a time is found", limit=120):
+            a_write_without_a_time_is_found(site, name)
         if name == "plain":
             with test.step("a killed diff leaves no snapshot active", limit=120):
                 a_killed_diff_leaves_no_snapshot_active(site, name)

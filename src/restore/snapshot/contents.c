@@ -178,8 +178,6 @@ int contents_compare(const struct place *one, const struct place *other)
 {
     if ((one->st.st_mode ^ other->st.st_mode) & S_IFMT || one->st.st_size != other->st.st_size)
         return 0;
-    if (gfid_equal(&one->gfid, &other->gfid) && state_is_same(&one->st, &other->st, true))
-        return 1;
     if (S_ISREG(one->st.st_mode))
         return data_compare(one, other);
     if (!S_ISLNK(one->st.st_mode))

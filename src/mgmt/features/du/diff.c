@@ -26,17 +26,19 @@ enum {
 
 struct name {
     bool exists[SIDES];
-    unsigned stream[SIDES];
+    unsigned stream[SIDES], fragment[SIDES];
     struct du_entry entry[SIDES];
     /* once it is known to differ */
     const struct name *parent; /* NULL: that does not differ */
     struct name *pair[SIDES];  /* the name that this side's object has on the other side */
     struct name *next;         /* with the same key, while pairs are sought */
     bool is_implied;           /* the newer object has only moved with its directory */
+    bool has_new_data, may_have_new_data; /* by du_diff_conclude */
 };
 
 struct du_diff {
     unsigned older_streams;
+    const unsigned *fragments; /* of each stream, or NULL */
     bool has_path;
     size_t kept_bytes;
     char *directory;      /* "" for the root */
@@ -65,6 +67,11 @@ void du_diff_free(struct du_diff *diff)
     free(diff);
 }
 
+void du_diff_set_fragments(struct du_diff *diff, const unsigned *fragments)
+{
+    diff->fragments = fragments;
+}
+
 /* --- one directory ---------------------------------------------------------------------------- */
 
 /* Every set has the directories. The first one's count, whichever page arrives first. */
@@ -80,6 +87,7 @@ int du_diff_add(struct du_diff *diff, unsigned stream, const struct du_event *ev
         return 0;
     name->exists[side] = true;
     name->stream[side] = stream;
+    name->fragment[side] = diff->fragments ? diff->fragments[stream] : 0;
     name->entry[side] = event->entry;
     return 0;
 }
@@ -88,6 +96,27 @@ static bool has_same_object(const struct name *name)
 {
     return name->exists[OLDER] && name->exists[NEWER] &&
            gfid_equal(&name->entry[OLDER].gfid, &name->entry[NEWER].gfid);
+}
+
+static bool has_same_attributes(const struct name *name)
+{
+    return has_same_object(name) && name->entry[OLDER].version == name->entry[NEWER].version;
+}
+
+/* Of the older object of one name, and the newer of the other. */
+static bool is_comparable(const struct name *older, const struct name *newer)
+{
+    return older->entry[OLDER].data && newer->entry[NEWER].data &&
+           (older->fragment[OLDER] == newer->fragment[NEWER] || !S_ISREG(newer->entry[NEWER].mode));
+}
+
+static bool has_same_data(const struct name *name)
+{
+    const uint64_t data = name->entry[NEWER].data;
+
+    return S_ISDIR(name->entry[NEWER].mode) ||
+           (is_comparable(name, name) && data == name->entry[OLDER].data &&
+            !(data & DU_DATA_SHARDED));
 }
 
 static char *path_join(const char *directory, const char *name)
@@ -118,8 +147,7 @@ int du_diff_move(struct du_diff *diff, const char *next)
     int ret = 0;
 
     map_each(&diff->listed, name)
-        if (ret == 0 &&
-            (!has_same_object(name) || name->entry[OLDER].version != name->entry[NEWER].version))
+        if (ret == 0 && (!has_same_attributes(name) || !has_same_data(name)))
             ret = name_keep(diff, name);
     map_clear(&diff->listed, NULL);
     if (ret < 0 || !next) {
@@ -201,6 +229,69 @@ static int pairs_find(struct du_diff *diff, bool is_implied)
     return 0;
 }
 
+static int renames_find(struct du_diff *diff)
+{
+    return pairs_find(diff, true) ?: pairs_find(diff, false);
+}
+
+/* --- the data --------------------------------------------------------------------------------- */
+
+static int gfid_note(json_t *set, const struct du_entry *entry)
+{
+    char text[UUID_TEXT_SIZE];
+
+    return json_object_set_new(set, gfid_format(&entry->gfid, text), json_true()) < 0 ? -ENOMEM : 0;
+}
+
+static int data_judge(const struct name *older, const struct name *newer,
+                      struct du_verdicts *verdicts)
+{
+    const struct du_entry *was = &older->entry[OLDER], *is = &newer->entry[NEWER];
+
+    if (S_ISDIR(is->mode) || was->version != is->version)
+        return 0;
+    if (!is_comparable(older, newer))
+        return gfid_note(verdicts->unknown, is);
+    if (was->data != is->data && (was->data & is->data & DU_DATA_EXACT))
+        return gfid_note(verdicts->changed, is);
+    return (was->data != is->data ? gfid_note(verdicts->doubtful, is) : 0)
+               ?: is->data & DU_DATA_SHARDED ? gfid_note(verdicts->sharded, is)
+                                             : 0;
+}
+
+/* Only one side has it. Its digest may hide that it is all zeros, like a block that is missing. */
+static int lone_block_judge(const struct name *name, struct du_verdicts *verdicts)
+{
+    const struct du_entry *entry = &name->entry[name->exists[NEWER] ? NEWER : OLDER];
+
+    return gfid_note(entry->data & DU_DATA_EXACT ? verdicts->changed : verdicts->doubtful, entry);
+}
+
+int du_diff_judge(struct du_diff *diff, bool is_of_blocks, struct du_verdicts *verdicts)
+{
+    const struct name *name;
+    int ret = is_of_blocks ? 0 : renames_find(diff);
+
+    map_each(&diff->differing, name) {
+        const struct name *older = has_same_object(name) ? name : name->pair[NEWER];
+        if (ret == 0 && (older || is_of_blocks))
+            ret = older ? data_judge(older, name, verdicts) : lone_block_judge(name, verdicts);
+    }
+    return ret;
+}
+
+void du_diff_conclude(struct du_diff *diff, const struct du_verdicts *verdicts)
+{
+    char text[UUID_TEXT_SIZE];
+    struct name *name;
+
+    map_each(&diff->differing, name) {
+        gfid_format(&name->entry[NEWER].gfid, text);
+        name->has_new_data = json_object_get(verdicts->changed, text);
+        name->may_have_new_data = name->has_new_data || json_object_get(verdicts->unknown, text);
+    }
+}
+
 /* --- the report ------------------------------------------------------------------------------- */
 
 struct report {
@@ -240,13 +331,15 @@ static int name_report(struct report *report, const struct name *name)
     const bool is_replaced = is_unpaired(name, OLDER) && is_unpaired(name, NEWER) &&
                              !((name->entry[OLDER].mode ^ name->entry[NEWER].mode) & S_IFMT);
 
+    if (has_same_attributes(name) && !name->has_new_data)
+        return 0;
     if (has_same_object(name) || is_replaced)
         return row_add(report, "changed", name, NEWER);
     if (is_unpaired(name, OLDER) && row_add(report, "removed", name, OLDER) < 0)
         return -ENOMEM;
     if (!name->is_implied)
         return name->exists[NEWER] ? row_add(report, from ? "renamed" : "created", name, NEWER) : 0;
-    return from->entry[OLDER].version == name->entry[NEWER].version
+    return from->entry[OLDER].version == name->entry[NEWER].version && !name->has_new_data
                ? 0
                : row_add(report, "changed", name, NEWER);
 }
@@ -276,7 +369,7 @@ int du_diff_report(struct du_diff *diff, json_t *reply)
     AUTO_FREE struct name **sorted = names_sort(diff);
     json_auto_t *rows = json_array();
     struct report report = { .diff = diff, .rows = rows };
-    int ret = sorted && rows ? pairs_find(diff, true) ?: pairs_find(diff, false) : -ENOMEM;
+    int ret = sorted && rows ? renames_find(diff) : -ENOMEM;
 
     for (size_t i = 0; ret == 0 && sorted[i]; i++)
         ret = name_report(&report, sorted[i]);
@@ -291,6 +384,7 @@ int du_diff_each(struct du_diff *diff, du_path_fn *fn, void *arg)
     int ret = sorted ? 0 : -ENOMEM;
 
     for (size_t i = 0; ret == 0 && sorted[i]; i++)
-        ret = fn(path_of(diff, sorted[i]), sorted[i]->exists[OLDER], arg);
+        if (!has_same_attributes(sorted[i]) || sorted[i]->may_have_new_data)
+            ret = fn(path_of(diff, sorted[i]), sorted[i]->exists[OLDER], arg);
     return ret;
 }

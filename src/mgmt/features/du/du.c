@@ -8,6 +8,7 @@
 #include "mgmt/command/ask.h"
 #include "mgmt/command/brick_steps.h"
 #include "mgmt/command/progress.h"
+#include "mgmt/config/records/bitrot.h"
 #include "mgmt/config/records/served.h"
 #include "mgmt/config/records/trash.h"
 #include "mgmt/features/du/merge.h"
@@ -31,7 +32,7 @@ struct source {
     const struct volume *volume;
     unsigned set, brick; /* the sets of all volumes are numbered together */
     json_t *request, *reply;
-    long long entries;
+    long long entries, read_bytes;
     uint64_t moved_ns; /* when it last made progress, or was not needed */
 };
 
@@ -44,8 +45,8 @@ struct du_run {
     struct du_merge *merge;
     struct du_diff *diff; /* NULL for `volume du` */
     json_t *warnings;
-    json_t *uid;         /* NULL: all owners */
-    bool seeks_only_top; /* it ends once the path is known to exist */
+    json_t *uid;                      /* NULL: all owners */
+    const struct du_listing *listing; /* NULL for `volume du` */
 };
 
 #define for_each_source(source, run)                                                               \
@@ -76,6 +77,9 @@ static void sources_ask(struct du_run *run, const char *verb, json_t *fields)
                                     du_merge_has_room(run->merge, source->set));
         if (fields)
             json_object_update(source->request, fields);
+        if (command_truth(fields, "data") && bitrot_is_on(source->volume))
+            field_put(source->request, "sums",
+                      json_integer((uint32_t)bitrot_generation(source->volume)));
         if (fgroup_start(&group, "du", source_ask, source) < 0)
             source_ask(source);
     }
@@ -107,7 +111,10 @@ static int source_error(struct source *source)
     if (entries != source->entries || !du_merge_awaits(source->run->merge, source->set) ||
         field_count(source->reply, "events") > 0)
         source->moved_ns = env_now_ns();
+    if (field_number(source->reply, "read-bytes") != source->read_bytes)
+        source->moved_ns = env_now_ns();
     source->entries = entries;
+    source->read_bytes = field_number(source->reply, "read-bytes");
     return env_now_ns() > source->moved_ns + STALL_LIMIT_S * NS_PER_S ? ETIMEDOUT : 0;
 }
 
@@ -238,7 +245,8 @@ static json_t *walks_follow(struct du_run *run, bool was_rebalancing)
             return source_failure(failed, ret);
         pause_ms = pages_add(run) ? pause_ms / 2 : MIN(2 * pause_ms + 1, (unsigned)PAUSE_MS_MAX);
         ret = du_merge_run(run->merge);
-        if (ret == 0 || (run->seeks_only_top && du_diff_has_path(run->diff)))
+        if (ret == 0 ||
+            (run->listing && run->listing->seeks_only_top && du_diff_has_path(run->diff)))
             return result_of(run, was_rebalancing);
         if (ret > 0)
             ret = progress_note("Read %lld entries", sources_sum(run, "entries"));
@@ -259,6 +267,11 @@ static json_t *walks_run(struct du_run *run, const char *path, json_int_t memory
                                     (json_int_t)env_wallclock().tv_sec - YEAR_S, "memory", memory,
                                     "page", page, "list", run->diff != NULL);
 
+    if (run->listing && run->listing->newer)
+        json_object_update_new(fields,
+                               json_pack("{s:b, s:b, s:b, s:O*}", "data", true, "exact",
+                                         run->listing->is_exact, "blocks",
+                                         run->listing->is_of_blocks, "files", run->listing->files));
     if (run->uid) {
         field_put(fields, "uid", json_incref(run->uid));
         du_merge_count_only_files(run->merge);
@@ -277,7 +290,7 @@ static unsigned sets_of(const struct volume *volume)
     return volume ? volume->brick_count / volume_set_size(volume) : 0;
 }
 
-/* Returns the command's failure, or command_ok. */
+/* Returns the reply of du_sources_choose. */
 static json_t *sources_add(struct du_run *run, const struct volume *volume)
 {
     AUTO_FREE unsigned *bricks = calloc(sets_of(volume), sizeof(*bricks));
@@ -300,10 +313,30 @@ json_t *du_path_refusal(const char *text, char path[PATH_MAX])
                : NULL;
 }
 
-static json_t *listings_run(struct glusterd *glusterd, const struct volume *older,
-                            const struct volume *newer, const char *text, bool seeks_only_top,
-                            struct du_diff **ret_diff)
+/* The data of two files can be compared only by the same fragment. If no position suits all sets,
+ * a set of the older volume follows that of the newer. */
+static void fragments_align(struct du_run *run, const uint32_t fits[2], unsigned *ret_fragments)
 {
+    const unsigned older_sets = sets_of(run->listing->older);
+
+    for_each_source(source, run)
+    {
+        const unsigned size = volume_set_size(source->volume), peer = source->set + older_sets;
+        const uint32_t own = source->set < older_sets && peer < run->sets
+                                 ? fits[0] & 1U << run->sources[peer].brick % size % 32
+                                 : 0;
+        const uint32_t fit = (fits[0] & fits[1]) ?: own;
+        if (fit != 0)
+            source->brick = source->brick / size * size + (unsigned)__builtin_ctz(fit);
+        ret_fragments[source->set] = source->brick % size;
+    }
+    du_diff_set_fragments(run->diff, ret_fragments);
+}
+
+json_t *du_listing_run(const struct du_listing *listing, struct du_diff **ret_diff)
+{
+    const struct volume *older = listing->older, *newer = listing->newer;
+    const char *text = listing->path;
     const unsigned sets = sets_of(older) + sets_of(newer);
     AUTO_FREE char *path = malloc(PATH_MAX);
     json_t *refusal = du_path_refusal(text, path);
@@ -313,31 +346,33 @@ static json_t *listings_run(struct glusterd *glusterd, const struct volume *olde
     AUTO_FREE struct source *sources = calloc(sets, sizeof(*sources));
     AUTO(du_merge) merge = du_merge_new(sets, "", 1);
     json_auto_t *warnings = json_array();
-    if (!sources || !merge || !warnings || !(*ret_diff = du_diff_new(path, sets_of(older))))
+    AUTO_FREE unsigned *fragments = calloc(sets, sizeof(*fragments));
+    uint32_t fits[2] = { 0 };
+    if (!sources || !merge || !warnings || !fragments ||
+        !(*ret_diff = du_diff_new(path, sets_of(older))))
         return NULL;
-    struct du_run run = { glusterd,           newer && !volume_is_snapshot(newer) ? newer : NULL,
+    struct du_run run = { listing->glusterd,  newer && !volume_is_snapshot(newer) ? newer : NULL,
                           .sources = sources, merge,
                           *ret_diff,          warnings };
-    run.seeks_only_top = seeks_only_top;
+    run.listing = listing;
     du_merge_compare(merge, run.diff);
     for (unsigned i = 0; i < (newer ? 2 : 1); i++) {
         json_auto_t *chosen = sources_add(&run, i ? newer : older);
         if (command_number(chosen, "ret", -1) < 0)
             return TAKE(chosen);
+        fits[i] = (uint32_t)field_number(chosen, "fit");
     }
+    if (older->disperse)
+        fragments_align(&run, fits, fragments);
     return walks_run(&run, text, DU_MEMORY_MAX);
-}
-
-json_t *du_compare(struct glusterd *glusterd, const struct volume *older,
-                   const struct volume *newer, const char *text, struct du_diff **ret_diff)
-{
-    return listings_run(glusterd, older, newer, text, false, ret_diff);
 }
 
 bool du_path_is_missing(struct glusterd *glusterd, const struct volume *volume, const char *text)
 {
     AUTO(du_diff) diff = NULL;
-    json_auto_t *reply = listings_run(glusterd, volume, NULL, text, true, &diff);
+    json_auto_t *reply = du_listing_run(&(struct du_listing){ glusterd, volume, .path = text,
+                                                              .seeks_only_top = true },
+                                        &diff);
 
     return command_number(reply, "ret", -1) == 0 && field_count(reply, "warnings") == 0 &&
            !du_diff_has_path(diff);

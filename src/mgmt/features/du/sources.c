@@ -57,6 +57,17 @@ static int source_of(const struct states *states, unsigned first)
     return up < volume->disperse - volume->redundancy ? -ENOTCONN : best;
 }
 
+static uint32_t positions_as_good(const struct states *states, unsigned first, unsigned source)
+{
+    uint32_t positions = 0;
+
+    for (unsigned i = 0; i < MIN(volume_set_size(states->volume), 32U); i++)
+        if (is_usable(states, first + i) &&
+            backlog_of(states, first + i) == backlog_of(states, source))
+            positions |= 1U << i;
+    return positions;
+}
+
 static void set_warn(const struct states *states, unsigned first, unsigned source, json_t *warnings)
 {
     const struct brick *bricks = states->volume->bricks;
@@ -87,6 +98,7 @@ json_t *du_sources_choose(struct glusterd *glusterd, const struct volume *volume
                                                        env_now_ns() + ASK_LIMIT_S * NS_PER_S)
                                      : NULL;
     const struct states states = { volume, standings, backlogs };
+    uint32_t fit = UINT32_MAX;
 
     if (!standings)
         return NULL;
@@ -99,7 +111,8 @@ json_t *du_sources_choose(struct glusterd *glusterd, const struct volume *volume
                 "See 'gluster health'",
                 volume->bricks[first].host, volume->bricks[first].path);
         sources[first / size] = (unsigned)source;
+        fit &= positions_as_good(&states, first, (unsigned)source);
         set_warn(&states, first, (unsigned)source, warnings);
     }
-    return command_ok();
+    return json_pack("{s:i, s:I}", "ret", 0, "fit", (json_int_t)fit);
 }

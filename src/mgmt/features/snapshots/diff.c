@@ -98,6 +98,11 @@ static json_t *changes_report(const struct reading *older, const struct volume *
         return TAKE(reply);
     if (du_diff_report(diff, reply) < 0)
         return NULL;
+    if (field_number(reply, "uncompared") > 0)
+        field_append(reply, "warnings",
+                     json_string(
+                         "Some files are compared only by their times, because a brick is "
+                         "missing or runs an earlier release. A restore compares their bytes."));
     if ((long long)field_count(reply, "changes") < field_number(reply, "count"))
         field_append(reply, "warnings",
                      json_sprintf("Only %zu of %lld changes are listed. Give a longer path.",

@@ -20,6 +20,7 @@ xlator_sources += files(
     'data.c',
     'dir.c',
     'disk_watch.c',
+    'du/contents.c',
     'du/du.c',
     'du/entry.c',
     'du/links.c',

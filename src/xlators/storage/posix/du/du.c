@@ -104,14 +104,15 @@ static bool poll_await(struct du_job *du)
 /* An administrator waits for the result, so it is urgent. */
 static void step_run(struct du_job *du)
 {
-    const uint64_t before = du->counts.entries;
+    const struct du_counts before = du->counts;
 
     hop(pool_default(), step_hop, du);
     step_publish(du);
     job_progress(&du->job, du->counts.entries, 0);
     pacer_pause(&du->pacer, &(struct pace){
                                 .owner = du->posix->xl,
-                                .bytes = (du->counts.entries - before) * PACER_ENTRY_BYTES,
+                                .bytes = (du->counts.entries - before.entries) * PACER_ENTRY_BYTES +
+                                         du->counts.read_bytes - before.read_bytes,
                                 .is_urgent = true,
                                 .must_end = must_end,
                                 .arg = du,
@@ -207,7 +208,10 @@ static int job_start(struct posix *posix, const json_t *request)
         du_walk_list(du->walk);
     if (du->walk && json_is_integer(json_object_get(request, "uid")))
         du_walk_select(du->walk, (uint32_t)number_of(request, "uid"));
-    ret = du->page && du->walk && du->events ? job_list(du) : -ENOMEM;
+    ret = du->page && du->walk && du->events ? 0 : -ENOMEM;
+    if (ret == 0 && du->has_entries && json_is_true(json_object_get(request, "data")))
+        ret = du_walk_digest(du->walk, request);
+    ret = ret ?: job_list(du);
     if (ret == 0 && (ret = posix_fiber_start(posix, "du", job_run, du)) < 0)
         job_unlist(du);
     if (ret < 0)
@@ -244,7 +248,8 @@ static int job_poll_locked(struct du_job *du, const json_t *request, json_t *ans
                                "migrating", (json_int_t)counts->migrating, "doubtful",
                                (json_int_t)counts->doubtful, "repeated-bytes",
                                (json_int_t)counts->repeated_bytes, "top-errno", -counts->top_error);
-    if (json_object_update_new(answer, fields) < 0)
+    if (json_object_update_new(answer, fields) < 0 ||
+        json_object_set_new(answer, "read-bytes", json_integer((json_int_t)counts->read_bytes)) < 0)
         return -ENOMEM;
     return json_is_true(json_object_get(request, "take")) ? page_take_locked(du, answer) : 0;
 }

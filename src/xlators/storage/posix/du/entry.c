@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* A file's version rests on the ctime that clients see. No user can set that, and snapshots, heal
  * and rebalance keep it. A directory's times differ between sets, and change with its entries, so
- * its xattrs count instead. */
+ * its xattrs count instead. A crash can lose a time, so the rest have their data beside it. */
 #include "xlators/storage/posix/du/entry.h"
 
 #include <endian.h>
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fop/shard_names.h"
 #include "fop/xattr_rules.h"
 #include "xlators/storage/posix/mdata.h"
 
@@ -91,4 +92,30 @@ int du_entry_read(struct posix *posix, const struct object *object, const struct
     number_add(version, (uint64_t)times.mtime.sec * NS_PER_S + times.mtime.nsec);
     number_add(version, (uint64_t)times.ctime.sec * NS_PER_S + times.ctime.nsec);
     return 0;
+}
+
+/* 0: it has no further blocks. */
+static uint64_t sharded_size(const struct object *object)
+{
+    uint64_t words[SHARD_WORDS], block_bytes;
+
+    if (object_getxattr(object, SHARD_FILE_SIZE_KEY, words, sizeof(words)) != sizeof(words) ||
+        object_getxattr(object, SHARD_BLOCK_SIZE_KEY, &block_bytes, sizeof(block_bytes)) < 0)
+        return 0;
+    return be64toh(words[SHARD_WORD_SIZE]) > be64toh(block_bytes) ? be64toh(words[SHARD_WORD_SIZE])
+                                                                  : 0;
+}
+
+int du_entry_add_data(const struct object *object, uint64_t digest, bool is_exact,
+                      struct du_entry *entry)
+{
+    const uint64_t size = S_ISREG(entry->mode) ? sharded_size(object) : 0;
+    uint64_t data = FNV_BASIS;
+
+    number_add(&data, digest);
+    number_add(&data, size);
+    const int ret = xattrs_add(&data, object);
+    entry->data = (data & ~(uint64_t)DU_DATA_FLAGS) | DU_DATA_KNOWN |
+                  (is_exact ? DU_DATA_EXACT : 0) | (size ? DU_DATA_SHARDED : 0);
+    return ret;
 }

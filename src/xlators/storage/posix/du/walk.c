@@ -7,10 +7,12 @@
 #include <stdlib.h>
 
 #include "brick/dir_reader.h"
+#include "core/map.h"
 #include "fop/cluster_keys.h"
 #include "fop/shard_names.h"
 #include "fop/trash.h"
 #include "xlators/storage/posix/census/census.h"
+#include "xlators/storage/posix/du/contents.h"
 #include "xlators/storage/posix/du/entry.h"
 #include "xlators/storage/posix/du/links.h"
 #include "xlators/storage/posix/du/names.h"
@@ -37,7 +39,14 @@ struct du_walk {
     struct posix *posix;
     char *path;
     bool has_entries;
-    const char *only; /* in `path`, or NULL: the one name of the top that counts */
+    const char *only;             /* in `path`, or NULL: the one name of the top that counts */
+    struct du_contents *contents; /* NULL: entries have no data */
+    bool lists_blocks, has_filter;
+    struct map wanted; /* with a filter, by gfid */
+    struct {
+        char name[NAME_MAX + 1]; /* empty: none */
+        struct du_entry entry;
+    } pending; /* the file whose digest is being made */
     int64_t before_s;
     int64_t owner; /* negative: all */
     size_t names_bytes_max;
@@ -155,7 +164,8 @@ static bool is_internal(const struct du_walk *walk, const struct object *object,
 
     return st->st_ino == walk->posix->handle_ino || is_parking_name(name) ||
            (object_gfid(object, &gfid) == 0 &&
-            (gfid_is(&gfid, SHARD_DIR_GFID) || (walk->has_entries && trash_owns(&gfid))));
+            ((!walk->lists_blocks && gfid_is(&gfid, SHARD_DIR_GFID)) ||
+             (walk->has_entries && trash_owns(&gfid))));
 }
 
 /* Returns a descriptor. -ENOENT also for what clients do not see. -ENOTDIR also for a symlink. */
@@ -196,20 +206,80 @@ static void listing_begin(struct du_walk *walk)
     walk->is_listing = true;
 }
 
+static int entry_append(const char *name, const struct du_entry *entry, json_t *events)
+{
+    return json_array_append_new(events, du_entry_to_json(name, entry)) < 0 ? -ENOMEM : 0;
+}
+
+/* Takes the result of the latest step of its digest. A block of zeros is as good as none. */
+static int pending_follow(struct du_walk *walk, int ret, json_t *events)
+{
+    const struct object object = object_at(walk->fd, walk->pending.name);
+    const struct du_contents *contents = walk->contents;
+    struct du_entry *entry = &walk->pending.entry;
+
+    walk->counts.read_bytes = contents->read_bytes;
+    if (ret > 0)
+        return 0;
+    if (ret == 0 && (!walk->lists_blocks || contents->digest != 0))
+        ret = du_entry_add_data(&object, contents->digest, contents->is_exact, entry)
+                  ?: entry_append(walk->pending.name, entry, events);
+    *walk->pending.name = '\0';
+    if (ret < 0)
+        failure_note(walk, ret);
+    return ret == -ENOMEM ? ret : 0;
+}
+
+/* A block is listed under the gfid of its file, with which its name begins. */
+static bool block_owner(const char *name, gfid_t *ret_gfid)
+{
+    char text[UUID_TEXT_SIZE] = "";
+
+    memcpy(text, name, strnlen(name, sizeof(text) - 1));
+    return gfid_parse(text, ret_gfid) == 0 && name[sizeof(text) - 1] == '.';
+}
+
+static bool is_wanted(const struct du_walk *walk, const gfid_t *gfid)
+{
+    return !walk->has_filter || map_get(&walk->wanted, gfid, sizeof(*gfid));
+}
+
+static int entry_digest(struct du_walk *walk, const struct object *object, const struct stat *st,
+                        struct du_entry entry, json_t *events)
+{
+    const gfid_t own = entry.gfid;
+
+    if (walk->lists_blocks) {
+        entry.version = 0;
+        if (!S_ISREG(st->st_mode) || !block_owner(object->path, &entry.gfid))
+            return 0;
+    }
+    if (S_ISDIR(st->st_mode))
+        return entry_append(object->path, &entry, events);
+    if (!is_wanted(walk, &entry.gfid))
+        return 0;
+    snprintf(walk->pending.name, sizeof(walk->pending.name), "%s", object->path);
+    walk->pending.entry = entry;
+    return pending_follow(walk, du_contents_begin(walk->contents, object, st, &own), events);
+}
+
 static int entry_list(struct du_walk *walk, const char *name, json_t *events)
 {
     const struct object object = object_at(walk->fd, name);
     struct du_entry entry;
     struct stat st;
-    int ret = object_stat(&object, &st);
 
+    if (walk->lists_blocks && block_owner(name, &entry.gfid) && !is_wanted(walk, &entry.gfid))
+        return 0;
+    int ret = object_stat(&object, &st);
     if (ret == 0 && (is_passed_over(walk, &object, &st) ||
                      (S_ISDIR(st.st_mode) && deepest(walk)->ino == walk->posix->root_ino &&
                       is_internal(walk, &object, name, &st))))
         return 0;
     ret = ret ?: du_entry_read(walk->posix, &object, &st, &entry);
     if (ret == 0)
-        return json_array_append_new(events, du_entry_to_json(name, &entry)) < 0 ? -ENOMEM : 0;
+        return walk->contents ? entry_digest(walk, &object, &st, entry, events)
+                              : entry_append(name, &entry, events);
     failure_note(walk, ret);
     return 0;
 }
@@ -309,6 +379,8 @@ static int walk_advance(struct du_walk *walk, json_t *events)
 {
     struct du_names *names = &deepest(walk)->names;
 
+    if (*walk->pending.name)
+        return pending_follow(walk, du_contents_advance(walk->contents), events);
     if (walk->is_listing)
         return entry_read(walk, events);
     if (walk->fd >= 0 && du_names_next(names))
@@ -350,6 +422,7 @@ struct du_walk *du_walk_new(struct posix *posix, const char *path, int64_t befor
     walk->posix = posix;
     walk->before_s = before_s;
     walk->owner = -1;
+    walk->wanted = map_of(sizeof(bool));
     walk->names_bytes_max = memory / 4;
     walk->links.bytes_max = memory;
     walk->top_fd = walk->fd = -1;
@@ -364,6 +437,25 @@ void du_walk_list(struct du_walk *walk)
     walk->only = slash ? slash + 1 : NULL;
     if (slash)
         *slash = '\0';
+}
+
+int du_walk_digest(struct du_walk *walk, const json_t *request)
+{
+    const json_t *generation = json_object_get(request, "sums");
+    const json_t *files = json_object_get(request, "files");
+    gfid_t gfid;
+
+    walk->lists_blocks = json_is_true(json_object_get(request, "blocks"));
+    walk->has_filter = json_is_array(files);
+    for (size_t i = 0; i < json_array_size(files); i++)
+        if (gfid_parse(json_string_value(json_array_get(files, i)) ?: "", &gfid) == 0 &&
+            !map_put(&walk->wanted, &gfid, sizeof(gfid)))
+            return -ENOMEM;
+    walk->contents = du_contents_new(walk->posix,
+                                     json_is_integer(generation) ? json_integer_value(generation)
+                                                                 : -1,
+                                     json_is_true(json_object_get(request, "exact")));
+    return walk->contents ? 0 : -ENOMEM;
 }
 
 void du_walk_select(struct du_walk *walk, uint32_t owner)
@@ -394,6 +486,8 @@ void du_walk_free(struct du_walk *walk)
     fd_replace(&walk->fd, -1);
     fd_replace(&walk->top_fd, -1);
     du_links_fini(&walk->links);
+    du_contents_free(walk->contents);
+    map_clear(&walk->wanted, NULL);
     free(walk->path);
     free(walk);
 }
