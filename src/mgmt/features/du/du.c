@@ -171,6 +171,16 @@ static bool has_new_task(const struct du_run *run)
            (task_get(now, &after) && !gfid_equal(&before.id, &after.id));
 }
 
+/* A snapshot's bricks flag whatever was being written when it was taken. */
+static bool has_interrupted_changes(const struct du_run *run)
+{
+    bool has_any = false;
+
+    for_each_source(source, run) has_any |= !volume_is_snapshot(source->volume) &&
+                                            field_number(source->reply, "doubtful") > 0;
+    return has_any;
+}
+
 static void warnings_add(const struct du_run *run, bool was_rebalancing)
 {
     const long long skipped = sources_sum(run, "skipped");
@@ -180,7 +190,7 @@ static void warnings_add(const struct du_run *run, bool was_rebalancing)
         json_array_append_new(run->warnings,
                               json_string("Files are moving between bricks, so some may be missing "
                                           "or counted twice."));
-    if (sources_sum(run, "doubtful") > 0)
+    if (has_interrupted_changes(run))
         json_array_append_new(
             run->warnings,
             json_string(

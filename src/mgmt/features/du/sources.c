@@ -4,6 +4,7 @@
 
 #include "fop/du.h"
 #include "mgmt/command/ask.h"
+#include "mgmt/config/records/served.h"
 #include "mgmt/features/du/du.h"
 #include "rpc/json_fields.h"
 #include "rpc/json_name.h"
@@ -72,12 +73,16 @@ static void set_warn(const struct states *states, unsigned first, unsigned sourc
 {
     const struct brick *bricks = states->volume->bricks;
     const unsigned size = volume_set_size(states->volume);
+    /* Every fragment of a snapshot lists the files that were being written. */
+    const int64_t usual = volume_is_snapshot(states->volume) && states->volume->disperse
+                              ? MAX(backlog_of(states, source), 0)
+                              : 0;
     const char *reason = NULL;
 
     for (unsigned i = first; size > 1 && i < first + size; i++)
         if (!is_up(states, i))
             reason = "has another brick that is down";
-        else if (!reason && backlog_of(states, i) != 0)
+        else if (!reason && backlog_of(states, i) != usual)
             reason = "awaits heal";
     if (reason)
         json_array_append_new(warnings,
