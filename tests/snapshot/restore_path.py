@@ -143,6 +143,24 @@ def one_owners_files(case):
                     {"own": b"good", "others": b"BAD!", "later": b"good"}, "the files")
 
 
+def only_their_own_acls_come_back(case):
+    """For FIFOs as for files, although the directory now has a default."""
+    def acls():
+        return case.test.run(["getfacl", "-cnp", *paths]).text
+
+    paths = [f"{case.dir}/{name}" for name in ("private", "shared")]
+    for path in paths:
+        os.mkfifo(path, 0o660)
+    case.test.run(["setfacl", "-m", f"u:{USER}:rw", paths[1]])
+    case.test.run(["setfacl", "-dm", f"u:{COLLEAGUE}:rw", case.dir])
+    before = acls()
+    case.site.take(case.name, case.volume)
+    for path in paths:
+        os.unlink(path)
+    case.restore()
+    case.test.equal(acls(), before, "the ACLs")
+
+
 def auto_delete_spares_the_source(case):
     path = case.write("file")
     older = case.take()
@@ -495,6 +513,7 @@ CASES = [the_disks_clone,
          links_that_lead_outside, retention_is_respected, a_quota_stops_it, a_full_disk_stops_it,
          it_goes_on_after_a_crash, a_change_during_the_restore_stays, auto_delete_spares_the_source,
          open_files_are_respected, writes_grow_with_the_damage, it_shows_its_progress,
+         only_their_own_acls_come_back,
          only_an_administrator, moving_the_data_loses_nothing, a_second_one_is_refused,
          it_goes_on_after_a_crash_of_glusterd]
 

@@ -85,7 +85,7 @@ static int xattrs_match(const struct place *from, const struct place *to, bool m
     static char names[XATTR_BYTES];
     bool are_equal = true;
 
-    for (int i = 0; i < 2 && (S_ISREG(from->st.st_mode) || S_ISDIR(from->st.st_mode)); i++) {
+    for (int i = 0; i < 2 && !S_ISLNK(from->st.st_mode); i++) {
         const int bytes = xattr_get(i ? from : to, NULL, names);
         if (bytes < 0)
             return bytes;
