@@ -2,8 +2,10 @@
 #include "api/hinted.h"
 
 #include <errno.h>
+#include <jansson.h>
 
 #include "api/api.h"
+#include "graph/graph.h"
 
 struct hinted_write {
     const void *data;
@@ -37,4 +39,27 @@ ssize_t file_write_hinted(glfs_fd_t *fd, const void *data, uint32_t bytes, uint6
 {
     assert(bytes <= BUF_BYTES_MAX);
     return file_call(fd, write_do, &(struct hinted_write){ data, bytes, offset, hint });
+}
+
+struct question {
+    const char *what;
+    json_t *request;
+};
+
+static long ask_do(struct guest *guest, const struct spot *spot, void *arg)
+{
+    const struct question *question = arg;
+    json_auto_t *answer = json_object();
+
+    (void)spot;
+    return answer && question->request
+               ? graph_ask(guest_top(guest)->graph, question->what, question->request, answer)
+               : -ENOMEM;
+}
+
+int volume_ask(glfs_t *fs, const char *what, json_t *request)
+{
+    json_auto_t *own = request;
+
+    return (int)path_call(fs, "/", 0, ask_do, &(struct question){ what, own });
 }

@@ -20,6 +20,8 @@
 #define PATH_RESTORE_PROGRAM "gluster-restore"
 #define PATH_RESTORE_WORD "--snapshot"
 #define PATH_TEMPORARY_MARK ".gluster-restore-" /* and a gfid end the name of a temporary file */
+/* To the program's own graph: it may pass each quota by the "bytes" and "objects" that it frees. */
+#define QUOTA_OVERDRAFT_REQUEST "quota-overdraft"
 
 enum {
     PATH_IS_SAVED = '=', /* the snapshot has it */

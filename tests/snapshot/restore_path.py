@@ -369,7 +369,7 @@ def the_disks_clone(case):
             case.test.check(healing.read(path)[4096:4099] != b"ROT", "no damage is cloned")
 
 
-def a_quota_stops_it(case):
+def only_the_result_must_fit_a_quota(case):
     def quota(*words):
         case.site.here.gluster("volume", "quota", case.volume, *words)
 
@@ -380,9 +380,17 @@ def a_quota_stops_it(case):
         "volume", "quota", case.volume, "list"), "the usage is counted")
     case.fails("large: Disk quota exceeded")
     case.check(newer, "nothing is lost")
-    quota("disable")
+    quota("limit-usage", case.path, "45MB")
     case.restore()
-    case.check(older, "without the limit")
+    case.check(older, "with a higher limit")
+    healing.write(case.dir + "/large", b"BAD", 0)
+    case.restore()
+    case.check(older, "it needs no room beside the file that it replaces")
+    os.rename(case.dir + "/large", case.dir + "/large.locked")
+    healing.write(case.dir + "/large.locked", b"BAD", 0)
+    case.restore()
+    case.check(older, "nor beside one that it removes")
+    quota("disable")
 
 
 def fill(disk):
@@ -510,7 +518,8 @@ def a_change_during_the_restore_stays(case):
 
 CASES = [the_disks_clone,
          a_tree_comes_back, only_what_differs_is_written, one_owners_files, locks_are_respected,
-         links_that_lead_outside, retention_is_respected, a_quota_stops_it, a_full_disk_stops_it,
+         links_that_lead_outside, retention_is_respected, only_the_result_must_fit_a_quota,
+         a_full_disk_stops_it,
          it_goes_on_after_a_crash, a_change_during_the_restore_stays, auto_delete_spares_the_source,
          open_files_are_respected, writes_grow_with_the_damage, it_shows_its_progress,
          only_their_own_acls_come_back,

@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "restore/snapshot/restore.h"
 
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "api/hinted.h"
 #include "core/map.h"
 #include "restore/snapshot/contents.h"
 
@@ -25,7 +27,8 @@ enum { /* the arguments */
 };
 
 enum {
-    CHANGED = 1 /* what a step returns, beside 0 and errors */
+    CHANGED = 1, /* what a step returns, beside 0 and errors */
+    SECTOR_BYTES = 512,
 };
 
 /* By gfid, for what is not a directory. Names count only if they are in the list. */
@@ -47,6 +50,7 @@ struct restore {
     const char *list, *end; /* of the input */
     int output;
     struct map files;
+    uint64_t replaced_bytes, replaced_objects; /* at most */
 };
 
 /* One path of the list, on both sides. */
@@ -429,8 +433,22 @@ static int names_count(struct step *step)
     if (step->live.object && !place_is_directory(&step->live)) {
         struct file *file = file_of(step->restore, &step->live);
         file->is_linked_out = ++file->live_names < step->live.st.st_nlink;
+        if (file->live_names == 1 && is_owned(step->restore, &step->live))
+            step->restore->replaced_bytes += (uint64_t)step->live.st.st_blocks * SECTOR_BYTES;
     }
+    step->restore->replaced_objects += step->live.object && is_owned(step->restore, &step->live);
     return 0;
+}
+
+/* A copy is made before what it replaces is freed, and only the final usage must fit. */
+static int overdraft_take(const struct restore *restore)
+{
+    const int ret = result_of(
+        volume_ask(restore->live, QUOTA_OVERDRAFT_REQUEST,
+                   json_pack("{s:I, s:I}", "bytes", (json_int_t)restore->replaced_bytes, "objects",
+                             (json_int_t)restore->replaced_objects)));
+
+    return ret == -EOPNOTSUPP ? 0 : ret; /* there is no quota */
 }
 
 /* Under another name, an owner's files need the directories of others too. */
@@ -488,6 +506,7 @@ static int passes_run(struct restore *restore)
 
     for (row = restore->list; ret == 0 && restore->undo && row < restore->end; row = row_next(row))
         ret = step_run(restore, row, names_count);
+    ret = ret ?: overdraft_take(restore);
     for (row = restore->list; ret == 0 && row < restore->end; row = row_next(row))
         if (*row == PATH_IS_SAVED)
             ret = step_run(restore, row, saved_name_restore);

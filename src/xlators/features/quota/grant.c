@@ -124,6 +124,7 @@ static int set_add(struct quota_report *total, uint64_t unhealed[QUOTA_KINDS],
 static int sets_add(struct enforcer *enforcer, const struct fanout *fan,
                     struct quota_report *ret_report)
 {
+    const struct quota *quota = enforcer->xl->state;
     struct xlator *sets = sets_of(enforcer);
     uint64_t unhealed[QUOTA_KINDS] = { 0 };
     int ret = 0;
@@ -133,8 +134,11 @@ static int sets_add(struct enforcer *enforcer, const struct fanout *fan,
         ret = set_add(ret_report, unhealed, &fan->leg[leg], set_at(sets, i), enforcer->xl->state);
         leg += MAX(set_at(sets, i)->child_count, 1u);
     }
-    for (int kind = 0; kind < QUOTA_KINDS; kind++)
+    for (int kind = 0; kind < QUOTA_KINDS; kind++) {
         ret_report->reserved[kind] = quota_add(ret_report->reserved[kind], unhealed[kind]);
+        if (ret_report->hard[kind])
+            ret_report->hard[kind] = quota_add(ret_report->hard[kind], quota->overdraft[kind]);
+    }
     return ret;
 }
 

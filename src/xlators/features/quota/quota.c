@@ -11,6 +11,7 @@
 #include <jansson.h>
 #include <linux/falloc.h>
 
+#include "fop/path_restore.h"
 #include "fop/write_flags.h"
 #include "graph/bypass.h"
 #include "graph/dump.h"
@@ -250,6 +251,13 @@ static int quota_ask(struct xlator *xl, const char *what, const struct json_t *r
                                                     json_integer(quota->volume_version)) < 0
                    ? -ENOMEM
                    : 0;
+    if (strcmp(what, QUOTA_OVERDRAFT_REQUEST) == 0 && quota->enforcer) {
+        quota->overdraft[QUOTA_BYTES] = (uint64_t)json_integer_value(
+            json_object_get(request, "bytes"));
+        quota->overdraft[QUOTA_OBJECTS] = (uint64_t)json_integer_value(
+            json_object_get(request, "objects"));
+        return 0;
+    }
     return quota->ledger ? ledger_ask(quota->ledger, what, request, answer) : -EOPNOTSUPP;
 }
 

@@ -14,6 +14,7 @@ struct quota {
     _Atomic int64_t volume_version;
     int64_t data_bricks;           /* a byte of a fragment stands for so many of its file */
     _Atomic uint32_t record_bytes; /* of census_charge_records; on a client, the largest seen */
+    _Atomic uint64_t overdraft[QUOTA_KINDS]; /* by which this client may pass each limit */
     char *sets, *version;
     struct ledger *ledger;     /* on a brick */
     struct enforcer *enforcer; /* on a client */
