@@ -674,7 +674,8 @@ static const struct order_kind kinds[] = {
     SNAPSHOT("restore <snapname>", "snapshot restore",
              "restore a volume from a snapshot; with <PATH>, only that, while the volume is in use",
              snapshot_done_show, snapshot_done_xml, snapshot_changed_json),
-    { .pattern = "snapshot restore <snapname> <PATH> [to <NEW-PATH>] [owner <USER>] [force]",
+    { .pattern = "snapshot restore <snapname> <PATH> [to <NEW-PATH>] [owner <USER>] "
+                 "[force | no-undo]",
       .list = HELP_NONE,
       .help = "restore one file or directory while the volume is in use" },
     SNAPSHOT("status [(snapname | volume <volname>)]", "Snapshot Status ",

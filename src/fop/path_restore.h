@@ -3,7 +3,7 @@
  *
  *     gluster-restore --snapshot SERVER PORT VOLUME LOG SNAPSHOT UNDO PATH DESTINATION OWNER ID
  *
- * SNAPSHOT and UNDO are volfile IDs, and ID is the former's volume ID. Only one of UNDO and
+ * SNAPSHOT and UNDO are volfile IDs, and ID is the former's volume ID. At most one of UNDO and
  * DESTINATION is given; what is not given is "".
  * Each row of the input is a mark, a text and a NUL. First come the gfids of the files that
  * are open for writing. Then comes the list of the paths that differ, in byte order.

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* The value of SAME_AS_KEY: a snapshot's file that probably has the bytes of a write, at the same
- * offset. It is only a hint, which the brick checks. */
+ * offset. It is only a hint, which the brick checks. A null snapshot only marks the
+ * write as a restore's. */
 #pragma once
 
 #include "core/dict.h"

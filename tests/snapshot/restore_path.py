@@ -402,35 +402,27 @@ def fill(disk):
             os.posix_fallocate(file.fileno(), file.tell(), surplus)
 
 
-def a_full_disk_stops_it(case):
-    """The disks fill while it runs: a clone would need no space, and the undo snapshot some."""
-    def fill_all():
-        pid, = case.site.here.pids("--snapshot")
-        os.kill(pid, signal.SIGSTOP)
-        try:
-            case.site.await_true(is_refused, "the bricks are full")
-        finally:
-            os.kill(pid, signal.SIGCONT)
-
+def it_works_on_a_full_disk(case):
+    """There is no room for the undo snapshot, and the refusal says how to do without."""
     def is_refused():
         for disk in case.site.disks:    # the files of earlier cases are still being freed
             fill(disk)
         return case.test.run(["sh", "-c", 'for n in $(seq 30); do touch "$0$n" && exit; done',
                               f"{case.root}/{next(probes)}-"], ok=(0, 1)).status == 1
 
-    probes, (older, newer) = itertools.count(), damage_large_file(case, 200)
+    case.write("small")
+    probes, (older, newer) = itertools.count(), damage_large_file(case, 60)
     for disk in case.site.disks:
         assert os.path.ismount(disk.dir) and "/dev/loop" in case.test.run(
             ["findmnt", "-no", "SOURCE", disk.dir]).text
-    result = interrupt(case, fill_all)
-    case.test.check(result.status != 0 and "large: No space left on device" in result.text,
-                    result.text)
-    case.check(newer, "nothing is lost")
+    case.site.await_true(is_refused, "the bricks are full")
+    case.fails(f"`gluster snapshot restore {case.name} {case.path} no-undo`")
+    case.check(newer, "nothing has changed")
+    os.unlink(case.dir + "/small")
+    case.test.equal(case.restore("no-undo")["undoSnapshot"], None, "no snapshot is taken")
+    case.check(older, "it is restored")
     for disk in case.site.disks:
         os.unlink(disk.dir + "/filler")
-    case.site.await_true(lambda: case.site.here.try_gluster(
-        "snapshot", "restore", case.name, case.path).status == 0, "with space again")
-    case.check(older, "it is restored")
 
 
 def interrupt(case, action):
@@ -519,7 +511,7 @@ def a_change_during_the_restore_stays(case):
 CASES = [the_disks_clone,
          a_tree_comes_back, only_what_differs_is_written, one_owners_files, locks_are_respected,
          links_that_lead_outside, retention_is_respected, only_the_result_must_fit_a_quota,
-         a_full_disk_stops_it,
+         it_works_on_a_full_disk,
          it_goes_on_after_a_crash, a_change_during_the_restore_stays, auto_delete_spares_the_source,
          open_files_are_respected, writes_grow_with_the_damage, it_shows_its_progress,
          only_their_own_acls_come_back,

@@ -112,7 +112,7 @@ def control_of(server):
     return module.Control(server.run_dir + "/glusterd.socket")
 
 
-def write(path, mib):
+def write(path, mib, chunk=CHUNK):
     """In place. Returns the MiB that fitted."""
     if harness.errno_of(lambda: os.close(os.open(path, os.O_CREAT | os.O_WRONLY))) == errno.ENOSPC:
         return 0
@@ -120,7 +120,7 @@ def write(path, mib):
     done = 0
     try:
         while done < mib:
-            os.write(fd, CHUNK)
+            os.write(fd, chunk)
             if done % 8 == 7 or done == mib - 1:
                 os.fsync(fd)
             done += 1
@@ -196,6 +196,11 @@ def a_reservation_is_kept(test, office):
         test.equal(write(office.home + "/filler", 16), 16, "its own blocks are")
     test.check(os.statvfs(office.home).f_bavail * 4096 < 20 * MIB, "df shows it")
     test.check("reserved for other volumes" in office.advice("BRICK_FULL", "SPACE_LOW"), "advice")
+    with open(office.home + "/shared", "r+b") as file:
+        file.truncate(MIB)
+    write(office.home + "/filler", DISK_MIB)
+    site.snapshot("restore", "manual", "/shared", "no-undo")
+    test.equal(os.path.getsize(office.home + "/shared"), 40 * MIB, "a restore needs no space")
     test.equal(write(office.vms + "/image", 140), 140, "the guest writes what is reserved")
     site.refuses("snapshot create late vms", "storage.reservation")
     test.equal(office.names(), ["manual"], "a manual snapshot stays")
@@ -224,9 +229,13 @@ def scheduled_ones_stay_on_a_full_disk(test, office):
         "health warns before writes fail", pause_s=0.5)
     found, = warning()
     test.check("good, middle" in found["text"] and "would stop: vms" in found["advice"], found)
-    test.check(write(office.home + "/file", mib) < mib, "the program gets ENOSPC")
+    test.check(write(office.home + "/file", mib, b"x" * MIB) < mib, "the program gets ENOSPC")
     test.check(office.free_mib() >= 3, "and leaves the reserve")
     test.equal(office.names(), ["good", "middle"], "the snapshots stay")
+    office.site.snapshot("restore", "good", "/file", "no-undo")
+    test.await_true(lambda: write(office.home + "/new", 8) == 8, "a restore frees its blocks",
+                    pause_s=0.5)
+    office.site.snapshot("release", "good")
     office.site.snapshot("activate", "good")
     for disk in office.disks:
         write(disk.dir + "/foreign", DISK_MIB)

@@ -16,10 +16,12 @@ enum {
 static enum order_next arguments_take(struct order *order)
 {
     static const char *const keywords[] = { "to", "owner", NULL };
-    const bool is_forced = order->count % 2 && strcmp(order->args[order->count - 1], "force") == 0;
+    const char *last = order->count % 2 ? order->args[order->count - 1] : "";
+    const bool is_forced = strcmp(last, "force") == 0, skips_undo = strcmp(last, "no-undo") == 0;
 
-    order->count -= is_forced;
+    order->count -= is_forced || skips_undo;
     order_set(order, "force", json_boolean(is_forced));
+    order_set(order, "no-undo", json_boolean(skips_undo));
     order_set(order, "path", json_string(order->args[1]));
     if (!keywords_take(order, 2, keywords))
         return ORDER_FAILED;
@@ -48,6 +50,8 @@ static enum order_next plan_confirm(const struct order *order)
             snapshot_change_show(row);
     for_each_in(warning, reply, "warnings")
         say("Warning: %s", json_string_value(warning) ?: "");
+    if (command_truth(order->request, "no-undo"))
+        say("They are not kept in a snapshot.");
     say("Once begun, the restore goes on if you interrupt this command. 'gluster jobs' shows it.");
     return ask(order->cli, "Do you want to continue?") ? ORDER_SEND : ORDER_OVER;
 }

@@ -186,15 +186,14 @@ int contents_compare(const struct place *one, const struct place *other)
                                          ?: strcmp(buffers[0], buffers[1]) == 0;
 }
 
-/* A short write is continued, to learn its reason. hint may be NULL. */
+/* A short write is continued, to learn its reason. */
 static int part_write(glfs_fd_t *fd, const char *buffer, size_t bytes, off_t offset,
                       const struct same_as *hint)
 {
     for (size_t done = 0; done < bytes;) {
         const off_t at = offset + (off_t)done;
-        const ssize_t more = hint ? file_write_hinted(fd, buffer + done, (uint32_t)(bytes - done),
-                                                      (uint64_t)at, hint)
-                                  : glfs_pwrite(fd, buffer + done, bytes - done, at, 0, NULL, NULL);
+        const ssize_t more = file_write_hinted(fd, buffer + done, (uint32_t)(bytes - done),
+                                               (uint64_t)at, hint);
         if (more <= 0)
             return more < 0 ? -errno : -EIO;
         done += (size_t)more;
@@ -206,7 +205,7 @@ static int part_write(glfs_fd_t *fd, const char *buffer, size_t bytes, off_t off
 static int data_copy(const struct place *from, const gfid_t *snapshot, glfs_fd_t *to)
 {
     const off_t size = from->st.st_size;
-    const struct same_as hint = { *snapshot, from->gfid, 0 };
+    const struct same_as hint = { size >= CLONED_BYTES_MIN ? *snapshot : gfid_null, from->gfid, 0 };
     OPEN_FILE fd = NULL;
     int ret = file_open(from, O_RDONLY, &fd);
 
@@ -214,8 +213,7 @@ static int data_copy(const struct place *from, const gfid_t *snapshot, glfs_fd_t
         const off_t hole = glfs_lseek(fd, at, SEEK_HOLE);
         end = MIN(MIN(hole > at ? hole : size, size), at - at % PIECE_BYTES + PIECE_BYTES);
         ret = part_read(fd, buffers[0], (size_t)(end - at), at)
-                  ?: part_write(to, buffers[0], (size_t)(end - at), at,
-                                size >= CLONED_BYTES_MIN ? &hint : NULL);
+                  ?: part_write(to, buffers[0], (size_t)(end - at), at, &hint);
     }
     return ret ?: result_of(glfs_ftruncate(to, size, NULL, NULL));
 }

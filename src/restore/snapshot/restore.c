@@ -43,7 +43,8 @@ struct file {
 };
 
 struct restore {
-    glfs_t *live, *saved, *undo; /* without the last, nothing may be replaced */
+    glfs_t *live, *saved, *undo; /* the last may be NULL */
+    bool is_in_place;            /* otherwise nothing may be replaced */
     gfid_t saved_id;
     const char *top, *destination;
     int64_t owner;          /* negative: all */
@@ -144,8 +145,10 @@ static bool is_owned(const struct restore *restore, const struct place *place)
 static int loss_begin(struct restore *restore, struct place *live, glfs_fd_t **ret_lock)
 {
     const gfid_t gfid = live->gfid;
-    PLACE kept = { 0 };
-    int ret = restore->undo ? place_of_gfid(&kept, restore->undo, &gfid) : -EEXIST;
+    PLACE kept = { .st = live->st };
+    int ret = !restore->is_in_place ? -EEXIST
+              : restore->undo       ? place_of_gfid(&kept, restore->undo, &gfid)
+                                    : 0;
 
     ret = ret ?: file_lock(live, ret_lock) ?: live->parent ? place_refresh(live) : 0;
     if (ret == 0 && *ret_lock && live->object)
@@ -363,7 +366,7 @@ static int lock_check(const struct step *step)
 static int file_restore(struct step *step)
 {
     struct file *file = file_of(step->restore, &step->saved);
-    int ret = step->restore->undo && gfid_is_null(&file->stand_in) ? stand_in_seek(step) : 0;
+    int ret = step->restore->is_in_place && gfid_is_null(&file->stand_in) ? stand_in_seek(step) : 0;
 
     if (ret >= 0 && !(step->live.object && gfid_equal(&step->live.gfid, &file->stand_in)))
         ret = lock_check(step) ?: file_replace(step);
@@ -455,7 +458,7 @@ static int overdraft_take(const struct restore *restore)
 static int saved_name_restore(struct step *step)
 {
     const bool is_needed = place_is_directory(&step->saved) && !step->live.object &&
-                           !step->restore->undo;
+                           !step->restore->is_in_place;
 
     if (!is_needed &&
         (!is_owned(step->restore, &step->saved) || !is_owned(step->restore, &step->live)))
@@ -496,7 +499,9 @@ static int destination_check(const struct restore *restore)
 {
     PLACE top = { 0 };
 
-    return live_find(restore, restore->top, &top) ?: top.object && !restore->undo ? -EEXIST : 0;
+    return live_find(restore, restore->top, &top)
+               ?: top.object && !restore->is_in_place ? -EEXIST
+                                                      : 0;
 }
 
 static int passes_run(struct restore *restore)
@@ -504,7 +509,8 @@ static int passes_run(struct restore *restore)
     const char *row;
     int ret = 0;
 
-    for (row = restore->list; ret == 0 && restore->undo && row < restore->end; row = row_next(row))
+    for (row = restore->list; ret == 0 && restore->is_in_place && row < restore->end;
+         row = row_next(row))
         ret = step_run(restore, row, names_count);
     ret = ret ?: overdraft_take(restore);
     for (row = restore->list; ret == 0 && row < restore->end; row = row_next(row))
@@ -540,7 +546,7 @@ static int list_map(struct restore *restore, int input)
     return 0;
 }
 
-/* In the volume it is an ordinary root, to whom every limit applies. It caches no attributes. */
+/* In place it may use the disks' reserve, as a heal does. It caches no attributes. */
 static int volumes_connect(struct restore *restore, char **argv)
 {
     const struct {
@@ -555,18 +561,21 @@ static int volumes_connect(struct restore *restore, char **argv)
         glfs_t *fs = *volumes[i].fs = glfs_new(volumes[i].id);
         if (fs && i == 0)
             ret = result_of(glfs_set_xlator_option(fs, "*-md-cache", "pass-through", "on"));
-        ret = ret ?: volume_connect(fs, argv[ARG_SERVER], argv[ARG_PORT], argv[ARG_LOG], i > 0);
+        ret = ret
+                  ?: volume_connect(fs, argv[ARG_SERVER], argv[ARG_PORT], argv[ARG_LOG],
+                                    i > 0 || restore->is_in_place);
     }
     return ret;
 }
 
 int snapshot_main(int argc, char **argv, int input, int output)
 {
-    if (argc != ARG_COUNT || !*argv[ARG_UNDO] == !*argv[ARG_DESTINATION]) {
+    if (argc != ARG_COUNT || (*argv[ARG_UNDO] && *argv[ARG_DESTINATION])) {
         fputs("gluster-restore: use 'gluster snapshot restore'\n", stderr);
         return 2;
     }
-    struct restore restore = { .top = argv[ARG_PATH],
+    struct restore restore = { .is_in_place = !*argv[ARG_DESTINATION],
+                               .top = argv[ARG_PATH],
                                .destination = argv[ARG_DESTINATION],
                                .owner = *argv[ARG_OWNER] ? strtoll(argv[ARG_OWNER], NULL, 10) : -1,
                                .output = output,

@@ -16,6 +16,7 @@
 #include "mgmt/features/snapshots/diff.h"
 #include "mgmt/features/snapshots/hold.h"
 #include "mgmt/features/top/file_users.h"
+#include "mgmt/health/findings.h"
 #include "mgmt/process/restore_program.h"
 #include "rpc/human.h"
 #include "rpc/json_fields.h"
@@ -127,6 +128,20 @@ static json_t *source_hold(struct restoring *restoring, const struct config *con
     return restoring->has_held ? NULL : TAKE(reply) ?: failure_of(-ENOMEM);
 }
 
+static json_t *undo_refusal(const struct restoring *restoring, const char *reason)
+{
+    const char *owner = command_text(restoring->request, "owner", NULL);
+    AUTO_FREE char *path = shell_word(field(restoring->request, "path"));
+    AUTO_FREE char *user = shell_word(owner ?: "");
+
+    return command_error(-1, EIO,
+                         "Nothing was changed, because the present state cannot be kept in a "
+                         "snapshot: %s\nTo restore without a way back, run "
+                         "`gluster snapshot restore %s %s%s%s no-undo`.",
+                         reason, restoring->saved.record->name, path ?: "PATH",
+                         owner ? " owner " : "", owner ? user ?: "USER" : "");
+}
+
 /* The random part tells apart two restores in one second. */
 static json_t *undo_take(struct restoring *restoring)
 {
@@ -141,10 +156,7 @@ static json_t *undo_take(struct restoring *restoring)
     json_auto_t *reply = snapshot_create(request, restoring->glusterd);
 
     if (!step_succeeded(reply))
-        return command_error(-1, EIO,
-                             "Nothing was changed, because the present state cannot be kept in a "
-                             "snapshot: %s",
-                             field(reply, "message"));
+        return undo_refusal(restoring, field(reply, "message"));
     restoring->undo_name = json_incref(json_object_get(reply, "name"));
     return reading_begin(&restoring->undo, restoring->glusterd, field(reply, "name"));
 }
@@ -331,6 +343,8 @@ static json_t *advice_of(const struct restoring *restoring, const struct outcome
     if (restoring->undo_name)
         return json_sprintf("\nRepeat the command to go on. Snapshot %s has the state from before.",
                             json_string_value(restoring->undo_name));
+    if (!*restoring->destination)
+        return json_string("\nRepeat the command to go on.");
     return json_string(
         outcome->restored > 0 ? "\nRemove the incomplete copy before you repeat the command." : "");
 }
@@ -438,7 +452,8 @@ static json_t *restoring_run(struct restoring *restoring)
     failure = list_make(restoring, is_in_place ? volume : NULL);
     if (!failure && restoring->count > 0)
         failure = source_hold(restoring, config);
-    if (!failure && is_in_place && restoring->count > 0)
+    if (!failure && is_in_place && restoring->count > 0 &&
+        !command_truth(restoring->request, "no-undo"))
         failure = undo_take(restoring) ?: list_make(restoring, restoring->undo.volume);
     if (!failure && is_in_place && restoring->count > 0 &&
         !(restoring->writers = files_being_written(restoring->glusterd, volume,

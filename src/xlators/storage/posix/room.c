@@ -9,6 +9,7 @@
 #include "core/env_clone.h"
 #include "core/env_extents.h"
 #include "core/env_fs.h"
+#include "fop/same_as.h"
 #include "fop/space_limits.h"
 #include "xlators/storage/posix/health.h"
 #include "xlators/storage/posix/quarantine/quarantine.h"
@@ -28,6 +29,7 @@ struct admission {
     struct posix *posix;
     struct room_claim request;
     int64_t needed, lacking;
+    bool uses_reserve; /* a restore, which mostly shares blocks */
 };
 
 /* Negative below the reserve. The margin is for the names that a writer goes on to create. */
@@ -102,6 +104,16 @@ static int64_t true_spare_bytes(struct posix *posix, int64_t wanted)
     return spare_bytes(posix);
 }
 
+static int64_t own_reserve_bytes(struct posix *posix)
+{
+    struct statvfs vfs;
+
+    return env_fstatvfs(posix->root_fd, &vfs) < 0
+               ? 0
+               : (int64_t)MIN(reserve_bytes(posix, &vfs) - (double)posix->room.withheld_bytes,
+                              (double)(INT64_MAX / 4));
+}
+
 static void admission_hop(void *arg)
 {
     struct admission *admission = arg;
@@ -115,6 +127,8 @@ static void admission_hop(void *arg)
         (quarantine_make_room(posix, (uint64_t)admission->needed) || unlinked_make_room(posix)))
         spare = spare_bytes(posix);
     admission->lacking = admission->needed ? admission->needed - spare : 0;
+    if (admission->uses_reserve)
+        admission->lacking -= own_reserve_bytes(posix);
     posix->room.credit_bytes = MAX(spare - bytes, 0) / CREDIT_DIVISOR;
     posix->room.credit_until_ns = env_now_ns() + CREDIT_MS * NS_PER_MS;
 }
@@ -137,8 +151,11 @@ int room_admit(struct posix *posix, const struct call *call, struct room_claim r
         request.bytes > INT64_MAX / 4)
         return 0;
     if (env_now_ns() >= room->credit_until_ns ||
-        atomic_fetch_sub(&room->credit_bytes, (int64_t)request.bytes) < (int64_t)request.bytes)
+        atomic_fetch_sub(&room->credit_bytes, (int64_t)request.bytes) < (int64_t)request.bytes) {
+        admission.uses_reserve = call->pid < 0 &&
+                                 same_as_get(request.xdata, &(struct same_as){ 0 });
         hop(pool_default(), admission_hop, &admission);
+    }
     if (admission.lacking > 0)
         return -ENOSPC;
     if (posix->fs_kind == ENV_FS_BTRFS && request.is_write && admission.needed > 0)

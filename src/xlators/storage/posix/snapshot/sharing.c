@@ -144,7 +144,7 @@ bool sharing_replace_write(struct posix *posix, const struct call *call, int to,
     struct cloning cloning = { posix, in, .to = to };
 
     if (!same_as_get(in->xdata, &cloning.hint) || !call->client || !call->client->trusted ||
-        call->uid != 0 || in->payload.bytes == 0)
+        call->uid != 0 || in->payload.bytes == 0 || gfid_is_null(&cloning.hint.snapshot))
         return false;
     hop(pool_data(), clone_job, &cloning);
     return cloning.is_done;
