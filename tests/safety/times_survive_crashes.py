@@ -4,9 +4,11 @@
 the copies of an interrupted change the same one."""
 import os
 import struct
+import time
 
 import stage
 import cluster
+import harness
 import healing
 
 TIMES = "trusted.glusterfs.mdata"
@@ -36,6 +38,29 @@ def other_changes(test, site, volume, options):
     site.pool[0].gluster("volume", "start", volume, "force")
 
 
+def a_reader_gets_the_second_write(test, site, volume, layout):
+    """Both come within a second, and another mount reads in between."""
+    def put(data):
+        with open(writer + "/f", "r+b") as file:
+            file.write(data)
+
+    bricks = site.pool.create(volume, layout).bricks
+    writer, reader = (site.pool.mount(volume, args=["--attribute-timeout=1"]).dir for _ in "12")
+    stage.write_synced(writer + "/f", b"000")
+    os.utime(writer + "/f", (1000, 1000))
+    pids = [pid for brick in bricks for pid in brick.server.pids(brick.dir)]
+    put(b"old")
+    time.sleep(0.05)        # a mount keeps no pages of a file that has only just changed
+    test.equal(healing.read(reader + "/f"), b"old", f"{volume}: the first write")
+    seen = os.stat(reader + "/f").st_mtime_ns
+    put(b"new")
+    cluster.kill(pids)
+    site.pool[0].gluster("volume", "start", volume, "force")
+    site.await_true(lambda: not harness.errno_of(healing.read, reader + "/f"), "the bricks run")
+    test.equal(healing.read(reader + "/f"), b"new", f"{volume}: the second write")
+    test.check(os.stat(reader + "/f").st_mtime_ns != seen, f"{volume}: it has another mtime")
+
+
 def scenario(test, site):
     bricks, gluster = site.pool.create("v", "replica 3").bricks, site.pool[0].gluster
     site.await_reach(root := site.mount(), bricks)
@@ -59,6 +84,8 @@ def scenario(test, site):
                     and min(map(stored_mtime, bricks)) > 1000, "all copies get the later mtime")
     other_changes(test, site, "whole", {})
     other_changes(test, site, "sharded", {"features.shard": "on"})
+    a_reader_gets_the_second_write(test, site, "single", "distribute 1")
+    a_reader_gets_the_second_write(test, site, "triple", "replica 3")
 
 
 stage.main(scenario, __doc__, servers=1)

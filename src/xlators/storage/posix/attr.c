@@ -91,11 +91,14 @@ int brick_stat(struct xlator *xl, struct call *call, const struct stat_args *in,
     int ret = report_write_lease(posix, in->inode, &out->xdata);
     if (ret == 0)
         ret = stat_cached(posix, in, out);
-    if (ret != -EAGAIN)
-        return ret;
-    struct stat_frame frame = { .posix = posix, .call = call, .in = in, .out = out };
-    hop(pool_default(), stat_hop, &frame);
-    return frame.ret;
+    if (ret == -EAGAIN) {
+        struct stat_frame frame = { .posix = posix, .call = call, .in = in, .out = out };
+        hop(pool_default(), stat_hop, &frame);
+        ret = frame.ret;
+    }
+    if (ret >= 0)
+        mdata_note_seen(node_find(posix, in->inode), call, &out->stat);
+    return ret;
 }
 
 int brick_fstat(struct xlator *xl, struct call *call, const struct fstat_args *in,
@@ -109,6 +112,8 @@ int brick_fstat(struct xlator *xl, struct call *call, const struct fstat_args *i
         return ret;
     struct object object = object_fd(io.fd);
     ret = stat_iatt(posix, io.node, &object, &out->stat);
+    if (ret >= 0)
+        mdata_note_seen(io.node, call, &out->stat);
     if (ret < 0 || !in->xdata)
         return ret;
     ranges_note_read(posix, fd_gfid(in->fd), in->xdata); /* before the marks are read */

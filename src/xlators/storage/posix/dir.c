@@ -224,6 +224,7 @@ static int tell(const struct reading *reading, const struct object *object,
     if (!S_ISDIR(seen->st.st_mode))
         entry->stat->nlink--;
     show_times(posix, node, object, entry->stat);
+    mdata_note_seen(node, reading->call, entry->stat);
     entry->ino = entry->stat->ino;
     entry->type = iatt_dtype(seen->st.st_mode);
     if (!reading->xdata)

@@ -316,5 +316,9 @@ int brick_lookup(struct xlator *xl, struct call *call, const struct lookup_args 
     if ((ret == -ENOENT || ret == -ESTALE) && concerns_blocks(in) &&
         env_fstatat(posix->handle_fd, "", &store, AT_EMPTY_PATH) == 0 && store.st_nlink == 0)
         return -EIO;
+    if (ret >= 0 && S_ISREG(out->stat.mode) && out->stat.size > 0) {
+        AUTO(inode) inode = inode_find(xl->graph->inodes, &out->stat.gfid);
+        mdata_note_seen(inode ? node_find(posix, inode) : NULL, call, &out->stat);
+    }
     return ret;
 }

@@ -157,6 +157,13 @@ void mdata_show(struct posix *posix, struct node *node, struct iatt *iatt)
     iatt->atime = node->mdata.atime;
 }
 
+/* It may keep the data for as long as the times stay, so a crash must not bring them back. */
+void mdata_note_seen(struct node *node, const struct call *call, const struct iatt *iatt)
+{
+    if (node && S_ISREG(iatt->mode) && iatt->size > 0 && node->writer != call->client)
+        atomic_store_explicit(&node->is_mtime_seen, true, memory_order_relaxed);
+}
+
 /* --- storing ---------------------------------------------------------------------------------- */
 static struct node *dirty_take(struct posix *posix)
 {
@@ -361,6 +368,7 @@ struct stamp {
     uint32_t times;
     bool may_create, only_raises;
     struct iatt_time now;
+    const struct client *writer;
 };
 
 static struct stamp stamp_of(const struct posix *posix, const struct call *call,
@@ -420,6 +428,12 @@ static bool stamp_locked(struct node *node, const struct stamp *stamp)
     if (is_later((struct iatt_time){ MAX(stamp->now.sec, 1) - 1, stamp->now.nsec }, was.mtime) &&
         (stamp->times & TIMES_MTIME))
         node->has_old_mtime = true;
+    if ((stamp->times & TIMES_MTIME) && node->is_mtime_seen) {
+        node->is_mtime_seen = false;
+        node->has_old_mtime = true;
+    }
+    if ((stamp->times & TIMES_MTIME) && node->writer != stamp->writer)
+        node->writer = stamp->writer;
     /* Each replica's root was created by itself, at another time. */
     if ((stamp->times & TIMES_ATIME) || (is_first && gfid_is_root(&node->inode->gfid)))
         raise_to(&node->mdata.atime, stamp->now);
@@ -449,6 +463,7 @@ void mdata_touch(struct posix *posix, struct node *node, const struct call *call
     uint32_t said = call->times & (times == TIMES_ATIME ? TIMES_ATIME : TIMES_OWN);
     said |= call->times & TIMES_RELATIME ? TIMES_ATIME : 0;
     struct stamp stamp = stamp_of(posix, call, xdata, said, times);
+    stamp.writer = call->client;
     node_stamp(posix, node, &stamp);
 }
 

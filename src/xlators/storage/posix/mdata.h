@@ -26,6 +26,9 @@ void mdata_load(struct posix *posix, struct node *node, const struct object *obj
 bool mdata_is_known(struct posix *posix, struct node *node) nowait;
 /* Puts the times into an iatt, which has the object's own. */
 void mdata_show(struct posix *posix, struct node *node, struct iatt *iatt) nowait;
+/* A reply tells the caller these attributes. The times of the next write are then stored at once,
+ * unless the caller has made the last one. node may be NULL. */
+void mdata_note_seen(struct node *node, const struct call *call, const struct iatt *iatt) nowait;
 /* An operation changed these of the object's times (TIMES_CTIME...), and those that the call itself
  * names (call->times); of an internal caller only the latter. */
 void mdata_touch(struct posix *posix, struct node *node, const struct call *call,

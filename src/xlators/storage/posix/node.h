@@ -71,7 +71,9 @@ struct node {
     struct desc *desc[NODE_DESCS];  /* directory; anonymous reads and writes */
     _Atomic enum mdata_state mdata_state;
     _Atomic bool has_direct_writes; /* set under CHANGES_ALONE */
-    _Atomic bool has_old_mtime;     /* the disk's is more than a second behind */
+    _Atomic bool has_old_mtime;     /* the disk's is more than a second behind, or was seen */
+    _Atomic bool is_mtime_seen;     /* since it last changed, by another client than this: */
+    const struct client *_Atomic writer; /* only compared */
     bool is_dirty;                  /* mdata is newer than the disk's; in posix->dirty */
     struct mdata mdata;
     _Atomic uint32_t write_leases;  /* lent descriptors through which others may write (lend.c) */
