@@ -37,6 +37,14 @@ def story(test):
         test.await_true(lambda: used_mib(v.dir) == used_mib(other) == 8, "emptied", pause_s=1)
         v.shell("rm a c")
         v.command("trash", "purge")
+    with test.step("df no longer counts what was purged or restored", limit=300):
+        v.shell(f"for name in old back; do {FILL % '$name'} count=128; rm $name; done")
+        v.command("trash", "restore", "/back")
+        v.command("trash", "purge")
+        v.shell(f"{FILL % 'new'} count=128")
+        test.equal(used_mib(v.dir), 16, "at once for who has deleted it")
+        v.shell("rm back new")
+        v.command("trash", "purge")
     with test.step("df no longer counts what has expired", limit=300):
         first = 0
         for number in range(24):

@@ -99,3 +99,15 @@ void trash_note_change(const struct trash_io *io)
     /* Remembered sizes never justify a deletion, so this may fail. */
     (void)trash_note_write(io, &trash_top, TRASH_CHANGE_XATTR, change);
 }
+
+/* What a failure or a race leaves out, the next measurement corrects. */
+void trash_note_freed(const struct trash_io *io, uint64_t bytes, int64_t *ret_kib)
+{
+    int64_t kib;
+
+    if (bytes == 0 || trash_note_read(io, &trash_top, TRASH_FREED_XATTR, &kib) < 0)
+        return;
+    kib = trash_counter_add(kib, bytes);
+    if (trash_note_write(io, &trash_top, TRASH_FREED_XATTR, kib) == 0)
+        *ret_kib = kib;
+}

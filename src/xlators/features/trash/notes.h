@@ -26,3 +26,5 @@ must_check int trash_ages_write(const struct trash_io *io, const struct age_log 
 void trash_note_event(const struct trash_io *io, const char *key);
 /* Entries have left the trash, so the sizes that others remember are too large. */
 void trash_note_change(const struct trash_io *io);
+/* So many bytes that counted as free have left it. A success sets *ret_kib to the new counter. */
+void trash_note_freed(const struct trash_io *io, uint64_t bytes, int64_t *ret_kib);

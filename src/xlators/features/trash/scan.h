@@ -35,6 +35,14 @@ struct trash_entry {
     int64_t clock_error_s; /* of its client, as far as trash_scan_all can tell */
 };
 
+/* What it counts for in STATFS. A snapshot keeps the blocks of what was written before it. */
+static inline uint64_t trash_entry_free_bytes(const struct trash_entry *entry, int64_t snapshot_s)
+{
+    return entry->kind == TRASH_FILE && (!snapshot_s || entry->written.sec > snapshot_s)
+               ? entry->used_bytes
+               : 0;
+}
+
 struct trash_scan {
     const struct trash_io *io;
     const char *path;        /* what to find */

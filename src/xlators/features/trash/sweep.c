@@ -183,16 +183,6 @@ int trash_sweep_read(struct trash_sweep *sweep, size_t *index, int64_t until_s,
     return 0;
 }
 
-/* A snapshot keeps the blocks of what was written before it. */
-static uint64_t free_bytes_of(const struct trash_sweep *sweep, const struct trash_entry *entry)
-{
-    const int64_t snapshot_s = sweep->notes.snapshot_s;
-
-    return entry->kind == TRASH_FILE && (!snapshot_s || entry->written.sec > snapshot_s)
-               ? entry->used_bytes
-               : 0;
-}
-
 int trash_sweep_measure(struct trash_sweep *sweep, bool is_exact, uint64_t enough,
                         uint64_t *ret_bytes)
 {
@@ -209,7 +199,8 @@ int trash_sweep_measure(struct trash_sweep *sweep, bool is_exact, uint64_t enoug
             known->bytes = known->free_bytes = 0;
             for (size_t j = 0; j < scan.count; j++) {
                 known->bytes += scan.entries[j].used_bytes;
-                known->free_bytes += free_bytes_of(sweep, &scan.entries[j]);
+                known->free_bytes += trash_entry_free_bytes(&scan.entries[j],
+                                                            sweep->notes.snapshot_s);
             }
             known->is_final = sweep->now_s > sweep->folders[i].born_s + TRASH_BATCH_S;
         }
@@ -242,21 +233,13 @@ int trash_sweep_erase(struct trash_sweep *sweep, const struct trash_entry *entry
         log_warn(sweep->io->xl, ret, "cannot delete %s from the trash", entry->path);
     sweep->erased += ret == 0;
     if (ret == 0)
-        sweep->freed_bytes += free_bytes_of(sweep, entry);
+        sweep->freed_bytes += trash_entry_free_bytes(entry, sweep->notes.snapshot_s);
     return 0;
 }
 
-/* What a failure or a race leaves out, the next measurement corrects. */
 void trash_sweep_publish(struct trash_sweep *sweep)
 {
-    int64_t kib;
-
-    if (sweep->freed_bytes &&
-        trash_note_read(sweep->io, &trash_top, TRASH_FREED_XATTR, &kib) == 0) {
-        kib = trash_counter_add(kib, sweep->freed_bytes);
-        if (trash_note_write(sweep->io, &trash_top, TRASH_FREED_XATTR, kib) == 0)
-            sweep->notes.freed_kib = kib;
-    }
+    trash_note_freed(sweep->io, sweep->freed_bytes, &sweep->notes.freed_kib);
     sweep->freed_bytes = 0;
 }
 

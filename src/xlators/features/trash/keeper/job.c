@@ -48,6 +48,7 @@ void trash_job_note(struct trash_job *job, const struct trash_entry *entry, int 
 {
     job->count += ret == 0;
     job->bytes += ret == 0 ? entry->size : 0;
+    job->free_bytes += ret == 0 ? trash_entry_free_bytes(entry, job->keeper->snapshot_s) : 0;
     job->failures += ret < 0;
     if (ret < 0 || is_verb(job, "list"))
         row_add(job, entry, ret);
@@ -102,8 +103,10 @@ static int job_work(struct trash_job *job)
         ret = has_any ? trash_restore(job, &scan) : -ENOENT;
     if (ret == 0 && (restores || purges))
         trash_scan_prune(&scan);
-    if (job->count > 0 && (restores || purges))
+    if (job->count > 0 && (restores || purges)) {
+        trash_note_freed(scan.io, job->free_bytes, &(int64_t){ 0 });
         trash_note_change(scan.io);
+    }
     return ret;
 }
 

@@ -69,6 +69,7 @@ struct trash_job {
     uint64_t ended_ns; /* 0: it runs, and owns the results */
     int ret;
     uint64_t count, bytes, failures, bare_directories, earlier;
+    uint64_t free_bytes; /* of the entries that it counts: see trash_entry_free_bytes */
     json_t *rows;
     size_t row_bytes;
     json_t *successors; /* under keeper.mutex: new gfids by the request's "limited" ones */
