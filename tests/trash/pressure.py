@@ -79,6 +79,17 @@ def steady_writers_find_room_and_keep_the_newest(test, clinic):
         clinic.see("TRASH_EXPIRES_EARLY", None)
 
 
+def one_users_churn_spares_the_others(test, clinic):
+    for options in {}, {"features.trash-max-size": "10MB"}:
+        with volume(clinic, options=options) as (v, _):
+            os.chmod(v.dir, 0o777)
+            v.shell("head -c 100K /dev/zero >thesis; rm thesis", uid=4001)
+            v.shell("for n in $(seq 40); do dd if=/dev/zero of=out$n bs=1M count=4 conv=fsync; "
+                    "rm out$n; done", uid=4002)
+            test.await_true(lambda: len(v.paths()) < (4 if options else 30), "entries have gone")
+            test.check({"/thesis", "/out40"} <= set(v.paths()), f"what is kept: {v.paths()}")
+
+
 def every_layout_makes_room(test, clinic):
     sharded = {"features.shard": "on", "features.shard-block-size": "4MB"}
     for layout, options, mib in [("replica 3", {}, 4), ("distribute 2", sharded, 10),
@@ -429,6 +440,7 @@ def a_large_trash_is_reported(_, clinic):
 
 
 CASES = [steady_writers_find_room_and_keep_the_newest, every_layout_makes_room,
+         one_users_churn_spares_the_others,
          several_clients_make_room_at_once, inodes_are_given_back_too,
          a_disk_filled_into_its_reserve_gets_room,
          a_squashed_client_waits_for_the_keeper, an_allocation_gets_room_only_if_it_can_fit,

@@ -14,6 +14,7 @@ xlator_sources += files(
     'reclaim.c',
     'remove.c',
     'room.c',
+    'rounds.c',
     'scan.c',
     'series.c',
     'sets.c',

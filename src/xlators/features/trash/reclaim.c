@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* For each set that is short of bytes or inodes, and for a quota on the root:
  *
- *     delete its oldest entries, at first only a probe; wait for the free space to change;
- *     if it does, delete the whole shortfall and wait once more; if not, pause
+ *     delete the oldest entries of the largest bins, at first only a probe; wait for the free space
+ *     to change; if it does, delete the whole shortfall and wait once more; if not, pause
  *
  * The fuller the set, the fewer entries are spared: see `stages`. */
 #include "xlators/features/trash/reclaim.h"
@@ -11,6 +11,7 @@
 #include "core/env.h"
 #include "fop/space_limits.h"
 #include "xlators/features/trash/locks.h"
+#include "xlators/features/trash/rounds.h"
 #include "xlators/features/trash/sets.h"
 
 #define QUOTA (TRASH_ALL_SETS - 1) /* in place of a set's number */
@@ -61,6 +62,7 @@ struct shortage {
     bool of_inodes, spares_newest;
     bool takes_all; /* also entries that free no bytes; otherwise other sets' files need them */
     const struct stage *stage;
+    struct trash_rounds *rounds;
     int64_t size, free, needed;
     int64_t due, deleted; /* in this step */
     int64_t in_vain;      /* deleted since the free space last changed */
@@ -204,6 +206,13 @@ static int64_t spared_since_s(const struct shortage *shortage)
     return spared_s ? sweep->folders[sweep->count - 1].born_s - spared_s : INT64_MAX;
 }
 
+/* What one user keeps writing and deleting goes before the old entries of others. */
+static bool counts_turnover(const struct shortage *shortage)
+{
+    return shortage->stage->counts_turnover ||
+           (shortage->stage->spared_s && shortage->rounds->floor > 0);
+}
+
 /* A time after which TURNOVER_PERCENT of the set were both written and deleted; or 0. One `rm -r`
  * has no such time within it, however large and slow it is. */
 static struct iatt_time turnover_find(const struct shortage *shortage,
@@ -259,20 +268,21 @@ static int64_t gain_of(const struct shortage *shortage, const struct trash_entry
 
 static int entries_reclaim(struct shortage *shortage, const struct trash_scan *scan)
 {
-    const struct iatt_time turnover = shortage->stage->counts_turnover
-                                          ? turnover_find(shortage, scan)
-                                          : (struct iatt_time){ 0 };
+    const struct iatt_time turnover = counts_turnover(shortage) ? turnover_find(shortage, scan)
+                                                                : (struct iatt_time){ 0 };
     int ret = space_read(shortage) ?: step_begin(shortage);
 
     for (size_t i = 0; ret == 0 && i < scan->count; i++) {
         const struct trash_entry *entry = &scan->entries[i];
-        if (entry->kind == TRASH_MIRROR || (entry->time.sec >= spared_since_s(shortage) &&
-                                            iatt_time_compare(entry->time, turnover) >= 0))
+        if (entry->kind == TRASH_MIRROR || !trash_rounds_allow(shortage->rounds, entry) ||
+            (entry->time.sec >= spared_since_s(shortage) &&
+             iatt_time_compare(entry->time, turnover) >= 0))
             continue;
         const int64_t gain = gain_of(shortage, entry);
         if (gain == -ENOENT)
             continue;
         ret = gain < 0 ? (int)gain : trash_sweep_erase(shortage->sweep, entry);
+        trash_rounds_take(shortage->rounds, entry);
         if (ret == 0 && (shortage->deleted += gain) >= shortage->due)
             ret = step_settle(shortage) ?: step_begin(shortage);
     }
@@ -295,22 +305,35 @@ static size_t held_count(const struct shortage *shortage)
 static int batches_reclaim(struct shortage *shortage)
 {
     struct trash_sweep *sweep = shortage->sweep;
-    int ret = trash_sweep_begin(sweep);
+    int ret = 0;
 
-    if (shortage->stage->tries_shared && !sweep->notes.snapshot_s)
-        return ret;
-    for (size_t i = ret ? 0 : held_count(shortage); ret == 0 && i < sweep->count;) {
+    for (size_t i = held_count(shortage); ret == 0 && i < sweep->count;) {
         TRASH_SCAN scan = { sweep->io, .path = "" };
         const int64_t until_s = sweep->folders[i].born_s + TRASH_BATCH_S;
         const bool is_spared = until_s > spared_since_s(shortage);
         const uint64_t erased = sweep->erased;
-        if (is_spared && !shortage->stage->counts_turnover)
+        if (is_spared && !counts_turnover(shortage))
             break;
         ret = trash_sweep_read(sweep, &i, is_spared ? INT64_MAX : until_s, &scan)
                   ?: entries_reclaim(shortage, &scan);
         if (ret == 0 && sweep->erased > erased)
             trash_scan_prune(&scan);
     }
+    return ret;
+}
+
+static int bins_reclaim(struct shortage *shortage)
+{
+    TRASH_ROUNDS rounds = { shortage->sweep, .of_inodes = shortage->of_inodes };
+    int ret = trash_sweep_begin(shortage->sweep);
+
+    if (ret < 0 || (shortage->stage->tries_shared && !shortage->sweep->notes.snapshot_s))
+        return ret;
+    shortage->rounds = &rounds;
+    ret = trash_rounds_begin(&rounds);
+    while (ret == 0 && trash_rounds_next(&rounds))
+        ret = batches_reclaim(shortage);
+    shortage->rounds = NULL;
     return ret;
 }
 
@@ -325,7 +348,7 @@ static int stage_run(struct shortage *shortage, struct pause *pause)
     if (ret < 0 && ret != -EAGAIN) /* a holder that hangs must not let the disk fill */
         return ret;
     const uint64_t began_ns = env_now_ns(), erased = shortage->sweep->erased;
-    ret = space_read(shortage) ?: step_begin(shortage) ?: batches_reclaim(shortage);
+    ret = space_read(shortage) ?: step_begin(shortage) ?: bins_reclaim(shortage);
     shortage->reclaimer->has_room |= shortfall_of(shortage) <= 0; /* perhaps thanks to another */
     if (ret < 0)
         return ret;

@@ -8,7 +8,9 @@ struct trash_folder { /* a batch's directory */
     gfid_t bin, gfid;
     struct trash_batch batch;
     uint32_t uid;
-    int64_t born_s; /* batch.began_s; a sweep corrects it for wrong clocks and downtime */
+    int64_t born_s;          /* batch.began_s; a sweep corrects it for wrong clocks and downtime */
+    uint64_t bytes, entries; /* once a sweep has measured it */
+    bool is_skipped;         /* by trash_sweep_read */
 };
 
 enum trash_kind {

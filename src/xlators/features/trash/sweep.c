@@ -11,7 +11,7 @@ enum {
 };
 
 struct known_batch {
-    uint64_t bytes, free_bytes;
+    uint64_t bytes, free_bytes, entries;
     int64_t born_s;
     bool is_stored; /* born_s */
     bool is_final;  /* bytes */
@@ -161,6 +161,8 @@ int trash_sweep_read(struct trash_sweep *sweep, size_t *index, int64_t until_s,
 {
     for (; *index < sweep->count && sweep->folders[*index].born_s < until_s; ++*index) {
         const struct trash_folder *folder = &sweep->folders[*index];
+        if (folder->is_skipped)
+            continue;
         const size_t first = scan->count;
         const int ret = trash_scan_folder(scan, folder);
         if (ret < 0)
@@ -197,6 +199,7 @@ int trash_sweep_measure(struct trash_sweep *sweep, bool is_exact, uint64_t enoug
             if (ret < 0)
                 return ret;
             known->bytes = known->free_bytes = 0;
+            known->entries = scan.count;
             for (size_t j = 0; j < scan.count; j++) {
                 known->bytes += scan.entries[j].used_bytes;
                 known->free_bytes += trash_entry_free_bytes(&scan.entries[j],
@@ -204,6 +207,8 @@ int trash_sweep_measure(struct trash_sweep *sweep, bool is_exact, uint64_t enoug
             }
             known->is_final = sweep->now_s > sweep->folders[i].born_s + TRASH_BATCH_S;
         }
+        sweep->folders[i].bytes = known->bytes;
+        sweep->folders[i].entries = known->entries;
         *ret_bytes += known->bytes;
         free_bytes += known->free_bytes;
     }

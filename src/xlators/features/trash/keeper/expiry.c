@@ -2,6 +2,7 @@
 /* Deletes the oldest entries: by age, and above the size limit. */
 #include "core/env.h"
 #include "xlators/features/trash/keeper/keeper.h"
+#include "xlators/features/trash/rounds.h"
 
 /* It saves no position: what it has done has left the trash. */
 static const struct job_type expiry_job = { "trash-expiry", "entries", .lock = trash_claim_lock,
@@ -39,28 +40,45 @@ static uint64_t limit_of(struct trash_keeper *keeper, uint64_t volume_bytes)
     return max->is_percent ? (uint64_t)((double)volume_bytes * max->percent / 100) : max->bytes;
 }
 
-/* Files may have been restored, so remembered sizes never justify a deletion. Going a tenth below
- * the limit makes that recount rare. Batches overlap, so those of one hour are taken together. */
-static int size_enforce(struct trash_keeper *keeper, uint64_t limit, uint64_t *bytes)
+/* Batches overlap, so those of one hour are taken together. */
+static int round_shrink(struct trash_keeper *keeper, struct trash_rounds *rounds, uint64_t goal,
+                        uint64_t *bytes)
 {
     struct trash_sweep *sweep = &keeper->reclaimer.sweep;
-    const uint64_t goal = limit - limit / 10;
-    int ret = trash_sweep_measure(sweep, true, UINT64_MAX, bytes);
+    int ret = 0;
 
-    if (*bytes <= limit)
-        return ret;
     for (size_t i = 0; ret == 0 && *bytes > goal && i < sweep->count;) {
         TRASH_SCAN scan = { sweep->io, .path = "" };
         ret = trash_sweep_read(sweep, &i, sweep->folders[i].born_s + TRASH_BATCH_S, &scan);
         for (size_t j = 0; ret == 0 && *bytes > goal && j < scan.count; j++) {
-            if (scan.entries[j].kind != TRASH_MIRROR)
-                ret = trash_sweep_erase(sweep, &scan.entries[j]);
+            if (scan.entries[j].kind == TRASH_MIRROR ||
+                !trash_rounds_allow(rounds, &scan.entries[j]))
+                continue;
+            ret = trash_sweep_erase(sweep, &scan.entries[j]);
+            trash_rounds_take(rounds, &scan.entries[j]);
             *bytes -= MIN(*bytes, scan.entries[j].used_bytes);
             job_progress(&keeper->expiry.job, sweep->erased, 0);
         }
         if (ret == 0)
             trash_scan_prune(&scan);
     }
+    return ret;
+}
+
+/* Files may have been restored, so remembered sizes never justify a deletion. Going a tenth below
+ * the limit makes that recount rare. */
+static int size_enforce(struct trash_keeper *keeper, uint64_t limit, uint64_t *bytes)
+{
+    struct trash_sweep *sweep = &keeper->reclaimer.sweep;
+    const uint64_t goal = limit - limit / 10;
+    TRASH_ROUNDS rounds = { .sweep = sweep };
+    int ret = trash_sweep_measure(sweep, true, UINT64_MAX, bytes);
+
+    if (*bytes <= limit)
+        return ret;
+    ret = ret ?: trash_rounds_begin(&rounds);
+    while (ret == 0 && *bytes > goal && trash_rounds_next(&rounds))
+        ret = round_shrink(keeper, &rounds, goal, bytes);
     if (trash_sweep_report(sweep, "features.trash-max-size"))
         trash_note_event(sweep->io, TRASH_EARLY_XATTR);
     return ret;
