@@ -214,7 +214,9 @@ static bool usage_without(const struct quota_replies *replies, uint64_t unsure,
         }
         return true;
     }
-    return !uncounted && replies_merge(replies, unfit, 0, ret_usage) > 1;
+    /* If only the arbiter is current, the stale figure must do: a limit that is passed a little
+     * does less harm than a set that has a quorum and stops. */
+    return !uncounted && replies_merge(replies, unfit, 0, ret_usage) > 0;
 }
 
 bool quota_replies_usage(const struct quota_replies *replies, struct quota_report *ret_usage)

@@ -189,6 +189,25 @@ def soft_limits_are_logged_again(test, volume):
     test.await_true(lambda: alerts() >= 2, "after alert-time")
 
 
+def a_stale_brick_and_the_arbiter_keep_writing(test, other):
+    """The brick has missed one file, and is back when the other data brick fails."""
+    volume = quotas.Volume(other.pool, "arbitrated", "replica 3 arbiter 1")
+    volume.await_bricks(volume.bricks)
+    os.mkdir(volume.limited("/team", "20MB") + "/sub")
+    write(old := volume.root + "/team/sub/old", KIB)
+    test.await_true(volume.is_healed, "all bricks have the old file")
+    volume.gluster("heal", "disable")
+    volume.gluster("reset-brick", volume.bricks[0].name, "start")
+    write(volume.root + "/team/new", KIB)
+    test.await_true(volume.blames, "the brick is blamed")
+    volume.pool[1].kill()
+    volume.gluster("start", "force")
+    test.await_true(lambda: not harness.errno_of(healing.read, old), "the old file can be read")
+    write(old, 2 * MIB)
+    test.check(refuses(write, old, 30 * MIB), "the limit still holds")
+    volume.pool[1].start()
+
+
 def enable_needs_every_server(test, volume):
     volume.quota("disable")
     volume.pool[2].kill()
@@ -203,7 +222,7 @@ def main(test):
                  limits_hold_while_a_server_is_down,
                  limits_hold_during_long_recounts, limits_hold_with_unhealed_replicas,
                  rebalance_moves_the_charge, a_mounted_subdirectory_has_its_limit, *slow,
-                 enable_needs_every_server):
+                 a_stale_brick_and_the_arbiter_keep_writing, enable_needs_every_server):
         with test.step(case.__name__.replace("_", " "), limit=300):
             case(test, volume)
 
