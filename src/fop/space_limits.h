@@ -6,7 +6,8 @@
 #include <assert.h>
 #include <stdint.h>
 
-#define ROOM_REQUEST "room" /* from glusterd to a brick: docs/spec/mortar-space.md */
+#define ROOM_REQUEST "room"          /* from glusterd to a brick: docs/spec/mortar-space.md */
+#define ROOM_NEAR_BYTES (64LL << 30) /* more than a brick is given within a few seconds */
 
 enum {
     ROOM_NOTICE_TERM_S = 3,          /* of ROOM_WAIT_KEY, which only a brick of release 0.9 sends */

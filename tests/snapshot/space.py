@@ -245,6 +245,29 @@ def scheduled_ones_stay_on_a_full_disk(test, office):
                     pause_s=0.5)
 
 
+def no_heal_takes_a_reservation(test, office):
+    """Only one disk of `home` has one, so the others would outvote it."""
+    def is_healed():
+        return office.here.gluster("volume", "heal", "home", "info").count("entries: 0") == 3
+
+    office.site.volume("db", "distribute 1", {"features.trash": "off"}, office.disks[:1])
+    mount = office.site.mount("db")
+    office.here.gluster("volume", "set", "db", "storage.reservation", "200MB")
+    test.check(100 < write(office.home + "/bulk", DISK_MIB) < 260, "the set refuses as a whole")
+    test.await_true(is_healed, "and keeps its redundancy", pause_s=0.5)
+    brick = office.gluster_json("health", "home")["volumes"][0]["sets"][0]["bricks"][0]
+    office.here.gluster("volume", "reset-brick", "home", brick["name"], "start")
+    test.await_true(lambda: write(office.home + "/more", 100) == 100, "without it the set goes on",
+                    pause_s=0.5)
+    office.here.gluster("volume", "start", "home", "force")
+    test.await_true(lambda: os.path.exists(brick["name"].split(":")[1] + "/more"), "a heal begins")
+    office.here.gluster("volume", "heal", "home")
+    test.equal(write(mount.dir + "/table", 190), 190, "the reserved space is there")
+    mount.umount()
+    for verb in "stop", "delete":
+        office.here.gluster("volume", verb, "db")
+
+
 def a_reservation_is_the_volumes_own(test, office):
     office.here.gluster("volume", "set", "vms", "storage.reservation", "200MB")
     office.site.take("origin", "vms")
@@ -386,6 +409,7 @@ CASES += [("xfs", "distribute 1", zfs_has_figures_of_its_own),
           ("xfs", "replica 3", figures_add_up),
           ("xfs", "replica 3", scheduled_ones_stay_on_a_full_disk),
           ("xfs", "replica 3", a_reservation_is_kept),
+          ("xfs", "replica 3", no_heal_takes_a_reservation),
           ("xfs", "disperse 3 redundancy 1", undo_logs_leave_a_reservation_whole)]
 
 

@@ -345,10 +345,12 @@ static void bricks_report_space(const struct config *config, const json_t *fs, j
                              : NULL;
         json_t *space = brick_space(config, fs, brick);
         const long long withheld = field_number(space, "withheld");
+        const long long set_margin = volume && volume_set_size(volume) > 1 ? ROOM_SET_MARGIN_BYTES
+                                                                           : 0;
         if (field_is_known(row, "free"))
             field_add(row, "free",
                       -MIN(field_number(row, "free"),
-                           metadata + (withheld ? withheld + 2 * margin : 0)));
+                           metadata + (withheld ? withheld + 2 * margin + set_margin : 0)));
         json_t *pressure = brick_pressure(config, fs, brick);
         if (pressure)
             field_put(space, "pressure", pressure);

@@ -16,6 +16,7 @@
 #include "xlators/storage/posix/unlinked.h"
 
 enum {
+    PEER_TERM_S = 5,
     CREDIT_MS = 100,
     CREDIT_DIVISOR = 16,         /* other bricks may be writing too */
     BTRFS_SLACK_MAX = 256 << 20, /* it refuses writes before it reports that nothing is available */
@@ -23,13 +24,12 @@ enum {
     SECTOR_BYTES = 512,
 };
 
-#define NEAR_BYTES (64LL << 30) /* more than is written between two reviews */
-
 struct admission {
     struct posix *posix;
     struct room_claim request;
     int64_t needed, lacking;
     bool uses_reserve; /* a restore, which mostly shares blocks */
+    bool is_heal;      /* it writes what the peers have already */
 };
 
 /* Negative below the reserve. The margin is for the names that a writer goes on to create. */
@@ -114,6 +114,13 @@ static int64_t own_reserve_bytes(struct posix *posix)
                               (double)(INT64_MAX / 4));
 }
 
+static int64_t peers_bytes(const struct room *room)
+{
+    const uint64_t reserved = room->reserved_bytes, withheld = room->withheld_bytes;
+
+    return (int64_t)(withheld - MIN(withheld, reserved));
+}
+
 static void admission_hop(void *arg)
 {
     struct admission *admission = arg;
@@ -127,18 +134,19 @@ static void admission_hop(void *arg)
         (quarantine_make_room(posix, (uint64_t)admission->needed) || unlinked_make_room(posix)))
         spare = spare_bytes(posix);
     admission->lacking = admission->needed ? admission->needed - spare : 0;
+    if (admission->is_heal || admission->uses_reserve)
+        admission->lacking -= peers_bytes(&posix->room);
     if (admission->uses_reserve)
         admission->lacking -= own_reserve_bytes(posix);
     posix->room.credit_bytes = MAX(spare - bytes, 0) / CREDIT_DIVISOR;
     posix->room.credit_until_ns = env_now_ns() + CREDIT_MS * NS_PER_MS;
 }
 
-/* A copy of data that the volume has already is not refused here. Mortar's other work may use the
- * reserve. */
+/* Mortar's own work may use the reserve, but not another volume's space. */
 static bool is_exempt(const struct room *room, const struct call *call, const struct dict *xdata)
 {
     if (room->withheld_bytes > 0)
-        return call->pid == PID_SELF_HEAL || call->pid == PID_REBALANCE;
+        return call->pid == PID_SELF_HEAL && room->reserved_bytes == 0;
     return !room->guards_reserve || call->pid < 0 || posix_is_internal(xdata);
 }
 
@@ -152,6 +160,7 @@ int room_admit(struct posix *posix, const struct call *call, struct room_claim r
         return 0;
     if (env_now_ns() >= room->credit_until_ns ||
         atomic_fetch_sub(&room->credit_bytes, (int64_t)request.bytes) < (int64_t)request.bytes) {
+        admission.is_heal = call->pid == PID_SELF_HEAL;
         admission.uses_reserve = call->pid < 0 &&
                                  same_as_get(request.xdata, &(struct same_as){ 0 });
         hop(pool_default(), admission_hop, &admission);
@@ -161,6 +170,18 @@ int room_admit(struct posix *posix, const struct call *call, struct room_claim r
     if (posix->fs_kind == ENV_FS_BTRFS && request.is_write && admission.needed > 0)
         room->unsettled_bytes += request.bytes;
     return 0;
+}
+
+static void withheld_renew(struct room *room)
+{
+    const uint64_t now_ns = env_now_ns();
+    uint64_t most = 0;
+
+    for (const struct room_peer *peer = room->peers; peer < room->peers + ROOM_PEERS_MAX; peer++)
+        most = now_ns < peer->until_ns ? MAX(most, (uint64_t)peer->bytes) : most;
+    const uint64_t withheld = room->reserved_bytes + most;
+    if (atomic_exchange(&room->withheld_bytes, withheld) < withheld)
+        room->credit_until_ns = 0;
 }
 
 static int name_refuse(const char *name, void *arg)
@@ -184,21 +205,34 @@ static bool has_snapshots(const struct posix *posix)
  * program could then take the last block, without which nothing can be restored. */
 void room_review(struct posix *posix)
 {
-    posix->room.guards_reserve = has_snapshots(posix) && spare_bytes(posix) < NEAR_BYTES;
+    withheld_renew(&posix->room);
+    posix->room.guards_reserve = has_snapshots(posix) && spare_bytes(posix) < ROOM_NEAR_BYTES;
 }
 
 struct question {
     struct posix *posix;
-    int64_t spare;
+    int64_t position, peer_spare; /* -1: not given */
+    int64_t spare;                /* whatever the peers have */
 };
 
+/* A write that only a minority refuses succeeds, and a heal would then have to be refused. So the
+ * peers of a brick that withholds space stop just before it does. */
 static void question_hop(void *arg)
 {
     struct question *question = arg;
+    struct posix *posix = question->posix;
+    const int64_t for_peers = peers_bytes(&posix->room);
 
-    question->spare = true_spare_bytes(question->posix, 0) +
-                      (int64_t)question->posix->awaited_bytes;
-    reserve_check(question->posix);
+    question->spare = true_spare_bytes(posix, -for_peers) + for_peers +
+                      (int64_t)posix->awaited_bytes;
+    if (question->position >= 0) {
+        struct room_peer *peer = &posix->room.peers[question->position % ROOM_PEERS_MAX];
+        const int64_t surplus = question->spare - question->peer_spare + ROOM_SET_MARGIN_BYTES;
+        peer->bytes = question->peer_spare < 0 ? 0 : (uint64_t)MIN(MAX(surplus, 0), INT64_MAX / 4);
+        peer->until_ns = env_now_ns() + PEER_TERM_S * NS_PER_S;
+        withheld_renew(&posix->room);
+    }
+    reserve_check(posix);
 }
 
 /* -1: it is missing. */
@@ -212,12 +246,13 @@ static int64_t bytes_in(const json_t *request, const char *key)
 int room_ask(struct posix *posix, const json_t *request, json_t *answer)
 {
     const int64_t withheld = bytes_in(request, "withheld");
-    struct question question = { .posix = posix };
-    struct room *room = &posix->room;
+    struct question question = { posix, bytes_in(request, "peer"),
+                                 .peer_spare = bytes_in(request, "peer-spare") };
 
-    if (withheld >= 0 &&
-        atomic_exchange(&room->withheld_bytes, (uint64_t)withheld) < (uint64_t)withheld)
-        room->credit_until_ns = 0;
+    if (withheld >= 0) {
+        posix->room.reserved_bytes = (uint64_t)withheld;
+        withheld_renew(&posix->room);
+    }
     hop(pool_default(), question_hop, &question);
     return json_object_set_new(answer, "spare", json_integer(question.spare)) < 0 ? -ENOMEM : 0;
 }

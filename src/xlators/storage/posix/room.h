@@ -12,10 +12,18 @@ struct call;
 struct dict;
 struct posix;
 
+enum {
+    ROOM_PEERS_MAX = 32
+};
+
 struct room {
-    _Atomic uint64_t withheld_bytes; /* reserved for other volumes; it outlasts glusterd */
-    _Atomic bool guards_reserve;     /* snapshots share its blocks, and the reserve is near */
-    _Atomic int64_t credit_bytes;    /* may be written until credit_until_ns, without a look */
+    _Atomic uint64_t reserved_bytes; /* for other volumes; it outlasts glusterd */
+    struct room_peer {
+        _Atomic uint64_t bytes, until_ns; /* what this brick could take, but that one could not */
+    } peers[ROOM_PEERS_MAX];              /* by their position in the set */
+    _Atomic uint64_t withheld_bytes;      /* the first, plus the most for any peer */
+    _Atomic bool guards_reserve;          /* snapshots share its blocks, and the reserve is near */
+    _Atomic int64_t credit_bytes;         /* may be written until credit_until_ns, without a look */
     _Atomic uint64_t credit_until_ns;
     _Atomic uint64_t unsettled_bytes; /* admitted, but perhaps not counted by the file system yet */
     _Atomic uint64_t looks;
