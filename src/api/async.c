@@ -333,4 +333,5 @@ ASYNC(glfs_ftruncate_async, GFAPI_3.4.0, false, (off_t length, ),
 ASYNC(glfs_discard_async, GFAPI_3.5.0, false, (off_t offset, size_t len, ),
       .op = FOP_DISCARD, .offset = (uint64_t)offset, .size = len)
 ASYNC(glfs_zerofill_async, GFAPI_3.5.0, false, (off_t offset, off_t len, ),
-      .op = FOP_ZEROFILL, .offset = (uint64_t)offset, .size = (uint64_t)len)
+      .op = FOP_ZEROFILL, .flags = FALLOC_FL_PUNCH_HOLE, .offset = (uint64_t)offset,
+      .size = (uint64_t)len)

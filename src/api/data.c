@@ -454,6 +454,32 @@ static long fill_with_zeros(struct xlator *top, struct fd *fd, struct call *call
     return ret;
 }
 
+/* QEMU cannot say through this library whether zeros need blocks. An image that has nearly all of
+ * its blocks was preallocated, and keeps them. */
+static bool is_in_thin_image(const struct file *file, const struct call *call,
+                             const struct deed *deed)
+{
+    if (!file->guard || !(deed->flags & FALLOC_FL_PUNCH_HOLE))
+        return false;
+    struct call own = call_clone(call);
+    struct fstat_reply out = { 0 };
+    const bool is_thin = fop_fstat(file->top, &own, &(struct fstat_args){ .fd = file->fd },
+                                   &out) >= 0 &&
+                         deed->offset + deed->size <= out.stat.size &&
+                         out.stat.blocks < (out.stat.size - out.stat.size / 64) / 512;
+
+    fstat_reply_fini(&out);
+    return is_thin;
+}
+
+static long zeros_put(struct file *file, struct call *call, struct deed *deed)
+{
+    const long ret = is_in_thin_image(file, call, deed) ? give_back(file->top, file->fd, call, deed)
+                                                        : -EOPNOTSUPP;
+
+    return ret == -EOPNOTSUPP ? fill_with_zeros(file->top, file->fd, call, deed) : ret;
+}
+
 /* --- all of them ------------------------------------------------------------------------------ */
 
 static bool is_written(const struct deed *deed)
@@ -527,7 +553,7 @@ long deed_do(struct file *file, struct call *call, struct deed *deed)
     else if (deed->op == FOP_DISCARD)
         ret = give_back(top, file->fd, call, deed);
     else if (deed->op == FOP_ZEROFILL)
-        ret = fill_with_zeros(top, file->fd, call, deed);
+        ret = zeros_put(file, call, deed);
     if (is_written(deed)) { /* a write that failed may have written a part */
         int cleared = caller_clear_set_id(file, call, &deed->post);
         ret = ret >= 0 && cleared < 0 ? cleared : ret;

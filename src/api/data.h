@@ -14,6 +14,7 @@ struct deed {
     int iov_count;
     uint64_t offset, size;    /* size: of what has no iov; of ftruncate: the new one */
     uint32_t flags;           /* fsync: datasync; fallocate: FALLOC_FL_*; WRITEV: O_SYNC, O_DSYNC */
+                              /* ZEROFILL: FALLOC_FL_PUNCH_HOLE if a thin image may stay thin */
     struct iatt pre, post;    /* after a success; READV has no pre */
     bool is_at_end;           /* READV: nothing follows what was read */
 };

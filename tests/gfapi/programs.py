@@ -123,6 +123,14 @@ def sizes(scene):
     run("qemu-img", "info", "-f", "raw", url("h2"), says="disk size: 8 MiB")
     run("qemu-img", "create", "-q", "-f", "raw", "-o", "preallocation=full", url("q4"), "8M")
     scene.io(url("q4"), "read -P 0 0 8M")
+    scene.io(url("h2"), "write -z 0 8M")
+    run("qemu-img", "info", "-f", "raw", url("h2"), says="disk size: 8 MiB")
+    run("qemu-img", "create", "-q", "-f", "qcow2", url("thin.qcow2"), "256M")
+    scene.io(url("thin.qcow2"), "write -P 7 0 2M", options=("-f", "qcow2"))
+    run("qemu-img", "convert", "-O", "raw", url("thin.qcow2"), url("thin"))
+    scene.test.check(os.stat(scene.brick + "/thin").st_blocks * 512 < 8 << 20, "it stays thin")
+    scene.io(url("thin"), "write -z 512 1M", "read -P 7 0 512", "read -P 0 512 1M",
+             "read -P 7 1049088 512")
     run("qemu-img", "resize", "-f", "raw", url("h2"), "16M", says="Image resized")
     run("qemu-img", "resize", "-f", "raw", "--shrink", url("h2"), "4M", says="Image resized")
     run("qemu-img", "resize", "-f", "raw", "--preallocation=full", url("h2"), "12M",
