@@ -91,6 +91,8 @@ struct feature {
     json_t *(*ask_pool)(const struct inquiry *inquiry);
     json_t *(*ask_volume)(const struct inquiry *inquiry, const struct volume *volume);
     bool (*is_asked)(const struct volume *volume);
+    /* Adds what follows from those fields of several volumes, which are shared. Must not wait. */
+    void (*conclude)(json_t *report);
     const struct finding_kind *findings[FINDING_TABLES_MAX];
     /* Acts on a report of the background monitor. Returns whether it needs another one soon. */
     bool (*review)(struct glusterd *glusterd, const json_t *report);

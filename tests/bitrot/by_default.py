@@ -53,6 +53,20 @@ def a_fragment_is_checked(test, clinic):
     damage_is_caught_and_its_disk_named(test, clinic, "disperse 3 redundancy 1")
 
 
+def the_other_volumes_of_a_bad_disk_are_scrubbed(test, clinic):
+    met, other = (rot.Volume(clinic, name, "replica 3") for name in ("met", "other"))
+    for volume in met, other:
+        write(volume.root + "/file", DATA)
+    for volume, bricks in (other, other.bricks[:1]), (met, met.bricks):
+        for brick in bricks:
+            flip(brick.dir + "/file", 9 + volume.bricks.index(brick) * rot.PAGE)
+    test.check(read(met.root + "/file") == DATA, "a read meets the damage")
+    other.await_true(lambda: read(other.bricks[0].dir + "/file") == DATA, "nobody reads the other")
+    clinic.see("DISK_RETURNS_DAMAGE", "degraded", other.bricks[0].name, "1 bad block")
+    for volume in met, other:
+        volume.delete()
+
+
 def a_disk_that_returns_damage_is_scrubbed_before_it_is_the_only_copy(test, clinic):
     volume = rot.Volume(clinic, "last", "replica 3 arbiter 1")
     write(volume.root + "/file", DATA)
@@ -135,5 +149,5 @@ if __name__ == "__main__":
         a_replica_is_checked, a_fragment_is_checked, glusterfs_sees_nothing_until_it_is_enabled,
         they_come_and_go_with_redundancy, an_older_volume_is_converted_unless_declined,
         a_disk_that_returns_damage_is_scrubbed_before_it_is_the_only_copy,
-        a_clone_keeps_the_checksums_of_its_snapshot,
+        a_clone_keeps_the_checksums_of_its_snapshot, the_other_volumes_of_a_bad_disk_are_scrubbed,
     ]), __doc__, clinics.add_arguments)

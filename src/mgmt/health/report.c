@@ -161,6 +161,9 @@ static json_t *report_make(struct glusterd *glusterd, const char *volume,
     struct inquiries *inquiries = inquiries_start(&inquiry, tolerance.age_max_ms);
     json_t *report = report_join(glusterd, config, only, inquiry.limit_ms, tolerance);
     inquiries_finish(inquiries, report);
+    for_each_feature(feature)
+        if (report && feature->conclude)
+            feature->conclude(report);
     if (report)
         findings_add(report, config);
     return report;

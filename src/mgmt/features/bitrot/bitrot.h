@@ -20,3 +20,9 @@ bool bitrot_default_review(struct glusterd *glusterd, const json_t *report);
 inquiry_ask_fn bitrot_health_ask;
 extern const struct finding_kind bitrot_findings[];
 void bitrot_metrics_print(FILE *out, struct glusterd *glusterd, uint64_t until_ns);
+
+/* neighbours.c. The first adds to a volume's summary, and the second makes
+ * "unchecked-bricks" of that. */
+void bitrot_brick_note(json_t *summary, const struct brick *brick, const json_t *state) nowait;
+void bitrot_conclude(json_t *report) nowait;
+void bitrot_neighbours_scrub(struct glusterd *glusterd, const json_t *report);

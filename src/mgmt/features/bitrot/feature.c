@@ -15,13 +15,20 @@ static const struct job_control job_controls[] = {
     { 0 },
 };
 
+static bool review(struct glusterd *glusterd, const json_t *report)
+{
+    bitrot_neighbours_scrub(glusterd, report);
+    return bitrot_default_review(glusterd, report);
+}
+
 const struct feature bitrot_feature = {
     .commands = commands,
     .check = bitrot_default_check,
     .ask_volume = bitrot_health_ask,
     .is_asked = bitrot_is_on,
+    .conclude = bitrot_conclude,
     .findings = { bitrot_findings },
-    .review = bitrot_default_review,
+    .review = review,
     .metrics = bitrot_metrics_print,
     .job_controls = job_controls,
 };

@@ -18,9 +18,10 @@ static void failing_note(json_t *summary, const struct brick *brick, long long b
 
 static json_t *bitrot_summary(const struct volume *volume, const json_t *replies)
 {
-    json_t *summary = json_pack("{s:i, s:i, s:b, s:n, s:n, s:[], s:[]}", "damaged", 0, "repaired",
-                                0, "scrubbing", false, "scrubbed-at", "protected-percent",
-                                "failing-bricks", "damaged-snapshots");
+    json_t *summary = json_pack("{s:i, s:i, s:b, s:n, s:n, s:[], s:[], s:[]}", "damaged", 0,
+                                "repaired", 0, "scrubbing", false, "scrubbed-at",
+                                "protected-percent", "failing-bricks", "damaged-snapshots",
+                                "bricks");
     long long oldest_s = -1, percent = -1;
 
     for (size_t i = 0; i < json_array_size(replies); i++) {
@@ -36,6 +37,7 @@ static json_t *bitrot_summary(const struct volume *volume, const json_t *replies
         if (share >= 0 && (percent < 0 || share < percent))
             percent = share;
         failing_note(summary, &volume->bricks[i], field_number(state, "bad-blocks"));
+        bitrot_brick_note(summary, &volume->bricks[i], state);
         const json_t *disputed = json_object_get(state, "disputed");
         if (disputed)
             field_put(summary, "disputed",
@@ -108,6 +110,16 @@ static void disk_returns_damage(struct finding *f)
         finding_fix(f, NULL, "gluster volume bitrot %s scrub %s", f->configured->name,
                     scrub_is_paused(f->configured) ? "resume" : "ondemand");
     }
+    for_each_in(brick, json_object_get(f->volume, "bitrot"), "unchecked-bricks") {
+        if (!field_is(brick, "name", f->name))
+            continue;
+        finding_text(f, "Brick %s has not been checked since its disk damaged brick %s.", f->name,
+                     field_text(brick, "neighbour"));
+        if (scrub_is_paused(f->configured) || !command_truth(brick, "scrubbing"))
+            finding_fix(f, NULL, "gluster volume bitrot %s scrub %s", f->configured->name,
+                        scrub_is_paused(f->configured) ? "resume" : "ondemand");
+        finding_advice(f, "Unless scrubs are paused, the pool checks it by itself.");
+    }
 }
 
 static void snapshot_damage(struct finding *f)
@@ -157,7 +169,7 @@ const struct finding_kind bitrot_findings[] = {
     { "DISK_RETURNS_DAMAGE", SEVERITY_WARNING, SCOPE_BRICK, disk_returns_damage,
       "This ends after a scrub that finds no more. If it comes back, replace the disk." },
     { "SNAPSHOT_DAMAGE", SEVERITY_WARNING, SCOPE_VOLUME, snapshot_damage,
-      "Reads use its other copies, but a snapshot is not repaired. First check the disk, and take "
+      "Reads use its other copies, but a snapshot is not scrubbed. First check the disk, and take "
       "a new snapshot." },
     { "COPIES_DIFFER", SEVERITY_WARNING, SCOPE_VOLUME, copies_differ,
       "First restore the file from a backup, or delete it. glustershd.log names all such files." },

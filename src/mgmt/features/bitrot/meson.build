@@ -4,4 +4,5 @@ mgmt_sources += files(
     'default.c',
     'feature.c',
     'health.c',
+    'neighbours.c',
 )

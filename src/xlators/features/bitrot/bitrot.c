@@ -212,7 +212,7 @@ static json_t *state_of(struct bitrot *bitrot, bool with_files)
     const struct progress *progress = &bitrot->progress;
     return json_pack(
         "{s:I, s:b, s:i, s:b, s:I, s:I, s:I, s:I, s:I, s:i, s:I, s:I, s:O*, s:I, s:i, "
-        "s:i, s:I, s:O*, s:I}",
+        "s:i, s:I, s:O*, s:I, s:I, s:I}",
         "generation", (json_int_t)bitrot->generation, "scrubbing", progress->is_scrubbing,
         "percent",
         progress->is_scrubbing ? census_bucket_of(&progress->last) * 100 / CENSUS_BUCKETS : 0,
@@ -225,7 +225,11 @@ static json_t *state_of(struct bitrot *bitrot, bool with_files)
         (json_int_t)job_seconds_left(&bitrot->job), "scan-percent",
         bitrot->is_scanning ? (int)(bitrot->passed * 100 / CENSUS_BUCKETS) : 0, "protected-percent",
         (int)(progress->converted * 100 / CENSUS_BUCKETS), "bad-blocks",
-        (json_int_t)progress->bad_blocks, "disputed", disputed, "doubtful", (json_int_t)doubtful);
+        (json_int_t)progress->bad_blocks, "disputed", disputed, "doubtful", (json_int_t)doubtful,
+        "scrub-began", (json_int_t)progress->scrubbed_s, "damaged-at",
+        /* no scrub could follow one in the future */
+        (json_int_t)(progress->damaged_s <= (uint64_t)env_wallclock().tv_sec ? progress->damaged_s
+                                                                             : 0));
 }
 
 static void wake(struct bitrot *bitrot)

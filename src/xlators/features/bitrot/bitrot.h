@@ -100,6 +100,7 @@ struct progress {
     uint64_t earlier_bad_blocks; /* those of them from before the running scrub */
     uint64_t has_new_dispute;    /* in the running comparison */
     gfid_t disputed;             /* a file whose copies differ without a majority, or null */
+    uint64_t damaged_s;          /* when it last found a bad block, or 0 */
 };
 
 struct bitrot {

@@ -23,7 +23,7 @@ enum {
     FRESH_S = 24 * 3600,
     LOOK_EVERY_S = 600, /* the clock may be set */
 };
-static_assert(sizeof(struct progress) == 192, "as on disk");
+static_assert(sizeof(struct progress) == 200, "as on disk");
 
 /* Earlier releases have stored 0 or 1. */
 enum ending {
@@ -63,6 +63,7 @@ static void progress_swap(struct progress *progress)
     progress->bad_blocks = htobe64(progress->bad_blocks);
     progress->earlier_bad_blocks = htobe64(progress->earlier_bad_blocks);
     progress->has_new_dispute = htobe64(progress->has_new_dispute);
+    progress->damaged_s = htobe64(progress->damaged_s);
 }
 
 static int progress_write(struct bitrot *bitrot)
@@ -143,6 +144,7 @@ void progress_note_bad(struct bitrot *bitrot, unsigned blocks)
         HOLD(&bitrot->mutex);
         is_news = bitrot->progress.bad_blocks == bitrot->progress.earlier_bad_blocks;
         bitrot->progress.bad_blocks += blocks;
+        bitrot->progress.damaged_s = blocks ? now_s() : bitrot->progress.damaged_s;
     }
     if (is_news)
         save_hop(bitrot);
