@@ -76,6 +76,8 @@ ssize_t file_read_at(int fd, void *data, size_t bytes, uint64_t offset)
 {
     size_t done = 0;
 
+    if (offset <= INT64_MAX) /* Linux refuses a read that reaches beyond that */
+        bytes = MIN(bytes, INT64_MAX - offset);
     while (done < bytes) {
         const struct iovec iov = { (char *)data + done, bytes - done };
         const ssize_t got = env_preadv(fd, &iov, 1, offset + done);

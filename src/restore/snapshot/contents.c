@@ -156,7 +156,7 @@ static int data_compare(const struct place *one, const struct place *other)
     OPEN_FILE second = NULL;
     int ret = file_open(one, O_RDONLY, &first) ?: file_open(other, O_RDONLY, &second);
 
-    for (off_t at = 0; ret == 0 && at < size; at += BUFFER_BYTES) {
+    for (off_t at = 0; ret == 0 && at < size; at += MIN(size - at, (off_t)BUFFER_BYTES)) {
         at = MIN(data_find(first, at, size), data_find(second, at, size));
         const size_t bytes = (size_t)MIN(size - at, (off_t)BUFFER_BYTES);
         ret = part_read(first, buffers[0], bytes, at) ?: part_read(second, buffers[1], bytes, at);
@@ -211,7 +211,7 @@ static int data_copy(const struct place *from, const gfid_t *snapshot, glfs_fd_t
 
     for (off_t at = 0, end; ret == 0 && (at = data_find(fd, at, size)) < size; at = end) {
         const off_t hole = glfs_lseek(fd, at, SEEK_HOLE);
-        end = MIN(MIN(hole > at ? hole : size, size), at - at % PIECE_BYTES + PIECE_BYTES);
+        end = at + MIN(MIN(hole > at ? hole : size, size) - at, PIECE_BYTES - at % PIECE_BYTES);
         ret = part_read(fd, buffers[0], (size_t)(end - at), at)
                   ?: part_write(to, buffers[0], (size_t)(end - at), at, &hint);
     }

@@ -178,6 +178,12 @@ static int stat_changed(struct posix *posix, const struct io *io, const struct d
 }
 
 /* --- READ ------------------------------------------------------------------------------------- */
+/* Linux refuses a read that reaches beyond the last possible offset, as a rounded one may. */
+static uint32_t readable_bytes(uint64_t offset, uint32_t bytes)
+{
+    return offset > INT64_MAX ? bytes : (uint32_t)MIN((uint64_t)bytes, INT64_MAX - offset);
+}
+
 /* Clients take a short read for the end of the file, so it must be that. */
 static ssize_t read_and_stat(struct posix *posix, const struct io *io, uint64_t offset,
                              struct readv_reply *out)
@@ -222,6 +228,7 @@ int brick_readv(struct xlator *xl, struct call *call, const struct readv_args *i
         return -EBADF;
     if (in->offset > INT64_MAX)
         return -EINVAL;
+    size = readable_bytes(in->offset, size);
     ret = payload_alloc(&out->payload, size);
     if (ret < 0)
         return ret;
@@ -1259,7 +1266,7 @@ static int rchecksum_work(struct posix *posix, struct call *call, const struct r
     if (posix_memalign(&bytes, 4096, MAX(in->size, 1u)) != 0)
         return -ENOMEM;
     AUTO_FREE void *owned = bytes;
-    struct iovec iov = { bytes, in->size };
+    struct iovec iov = { bytes, readable_bytes(in->offset, in->size) };
     writeback_drop_doubted(io.node, io.fd, in->offset, in->size);
     if (dict_get(in->xdata, RANGES_KEY))
         env_prefetch(io.fd, in->offset, in->size);
