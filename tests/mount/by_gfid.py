@@ -126,6 +126,18 @@ def changes_are_seen(test, tree):
     test.check(os.path.exists(file) and os.path.exists(folder), "it is there")
     os.unlink(tree.top + "/d/gone")
     test.check(not os.path.exists(file) and not os.path.exists(folder), "it is gone")
+    named = tree.top + "/d/gone"
+    harness.write_text(named, "")
+    os.unlink(folder)
+    test.check(not os.path.exists(named), "what is removed by gfid is gone by name")
+    harness.write_text(tree.top + "/moving", "")
+    os.rename(tree.top + "/moving", folder)
+    os.unlink(named)
+    test.check(not os.path.exists(folder), "what was renamed by gfid is gone after its removal")
+    for changed, other, mode in (tree.d, tree.top + "/d", 0o700), (tree.top + "/d", tree.d, 0o755):
+        os.stat(other)
+        os.chmod(changed, mode)
+        test.equal(os.stat(other).st_mode & 0o777, mode, "the mode through the other path")
 
 
 def walk(paths, until):

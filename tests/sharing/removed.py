@@ -76,6 +76,24 @@ def a_name_is_made_in_the_directory_that_the_path_has_now(test, volume):
     test.equal(harness.errno_of(os.mkdir, mount / "outer/inner/new"), 0, "an outer directory")
 
 
+def a_rename_in_a_moved_directory_changes_both_names(test, volume):
+    """Another mount has given the directory a new parent, and this one has not looked since."""
+    here, other = volume.mount().path, volume.mount().path
+    for name in "incoming", "ready", "kept":
+        (here / name).mkdir()
+    for number, leaves in enumerate([True, False] * 3):
+        inside, outside = here / f"ready/{number}/f", here / f"kept/{number}"
+        (here / f"incoming/{number}").mkdir()
+        (here / f"incoming/{number}/f").write_text("inside")
+        outside.write_text("outside")
+        (other / f"incoming/{number}").rename(other / f"ready/{number}")
+        old, new = (inside, outside) if leaves else (outside, inside)
+        old.rename(new)
+        test.check(not old.exists(), "the old name is gone")
+        old.write_text("next")
+        test.equal(new.read_text(), "inside" if leaves else "outside", "the renamed file")
+
+
 def replace(top, number, _):
     (top / f"new{number}").write_bytes(b"new")
     (top / f"new{number}").replace(top / "file")
@@ -157,7 +175,7 @@ def the_listing_of_a_removed_directory_ends(test, volume):
 
 
 workers.main([a_pruned_cache_gives_no_estale, a_name_is_made_in_the_directory_that_the_path_has_now,
-              a_replaced_name_is_never_missing,
+              a_rename_in_a_moved_directory_changes_both_names, a_replaced_name_is_never_missing,
               a_file_that_another_mount_appends_to_can_be_linked, what_is_in_use_answers_fstat,
               a_removed_working_directory_is_empty,
               the_listing_of_a_removed_directory_ends], __doc__)

@@ -332,8 +332,10 @@ static void request_start(struct request *req)
 
 static void before_reply(struct request *req, int error)
 {
-    if (error == 0)
+    if (error == 0) {
         changes_note_request(req);
+        coherence_update_other_nodes(req);
+    }
     ledger_note_reply(req, error);
 }
 

@@ -85,6 +85,7 @@ struct request {
     bool holds_mtime;        /* see pages/held_mtime.h */
     bool has_openers_ids;    /* in place of the caller's, until request_groups */
     uint64_t way;            /* 0: by names; see alias.h */
+    uint64_t target_way;     /* the same for the directory into which a rename leads */
     bool is_abandoned;       /* its caller was killed, and answered by another fiber */
     _Atomic bool is_at_gate; /* a wait for a lock that is about to begin, or to begin again */
     _Atomic bool replied;    /* by its handler, or for a caller that is being killed */

@@ -5,7 +5,10 @@
 #include <search.h>
 #include <stdlib.h>
 
+#include "core/env.h"
 #include "graph/handover/codec.h"
+
+#define LATE_NS (10 * NS_PER_S) /* a rename may take that long, and its entry be renewed */
 
 /* --- numbers ---------------------------------------------------------------------------------- */
 
@@ -61,6 +64,40 @@ bool aliases_have(struct fuse *fuse, struct inode *inode, uint64_t way)
     return tfind(&wanted, &fuse->names.aliases, alias_compare) != NULL;
 }
 
+void alias_note_entry(struct fuse *fuse, struct alias *alias)
+{
+    HOLD(&fuse->names.aliases_mutex);
+    if (!alias->caches_until_ns)
+        LIST_INSERT_HEAD(&fuse->names.caching_aliases, alias, of_caching);
+    alias->caches_until_ns = env_now_ns() + (uint64_t)(fuse->options.entry_timeout * NS_PER_S) +
+                             LATE_NS;
+}
+
+static void caching_end_locked(struct alias *alias)
+{
+    if (alias->caches_until_ns)
+        LIST_REMOVE(alias, of_caching);
+    alias->caches_until_ns = 0;
+}
+
+uint64_t alias_next_caching(struct fuse *fuse, const struct inode *dir, uint64_t *way)
+{
+    const struct alias *found = NULL;
+
+    HOLD(&fuse->names.aliases_mutex);
+    for (struct alias *at = LIST_FIRST(&fuse->names.caching_aliases), *next; at; at = next) {
+        next = LIST_NEXT(at, of_caching);
+        if (env_now_ns() >= at->caches_until_ns)
+            caching_end_locked(at);
+        else if (at->inode == dir && at->way > *way && (!found || at->way < found->way))
+            found = at;
+    }
+    if (!found)
+        return 0;
+    *way = found->way;
+    return alias_nodeid(found);
+}
+
 static void alias_free(void *arg)
 {
     struct alias *alias = arg;
@@ -80,6 +117,7 @@ void alias_forget(struct fuse *fuse, uint64_t nodeid, uint64_t count)
         alias->lookups -= MIN(alias->lookups, count);
         if (alias->lookups > 0)
             return;
+        caching_end_locked(alias);
         tdelete(alias, &fuse->names.aliases, alias_compare);
     }
     alias_free(alias);
@@ -150,5 +188,6 @@ void aliases_transfer(struct handover *state, struct fuse *fuse)
 
 void aliases_drop(struct fuse *fuse)
 {
+    LIST_INIT(&fuse->names.caching_aliases);
     tdestroy(TAKE(fuse->names.aliases), alias_free);
 }

@@ -19,6 +19,8 @@ struct alias { /* in the tree fuse->names.aliases, by inode and from */
     struct inode *inode;
     uint64_t from, way; /* by which it was found, and of what is found in it */
     uint64_t id, lookups;
+    uint64_t caches_until_ns; /* 0: it is not in the list caching_aliases */
+    LIST_ENTRY(alias) of_caching;
 };
 
 /* NULL: it is .gfid. */
@@ -30,6 +32,10 @@ static inline struct alias *alias_of(uint64_t nodeid)
 /* Counts a look-up of the directory by the request's way. 0: no memory. */
 uint64_t alias_get(const struct request *req, struct inode *inode) nowait;
 bool aliases_have(struct fuse *fuse, struct inode *inode, uint64_t way) nowait;
+/* Names in an alias get no timeout, but a rename brings one along. */
+void alias_note_entry(struct fuse *fuse, struct alias *alias) nowait;
+/* The next alias of the directory that may have such an entry, or 0. Advances *way, from 0. */
+uint64_t alias_next_caching(struct fuse *fuse, const struct inode *dir, uint64_t *way) nowait;
 void alias_forget(struct fuse *fuse, uint64_t nodeid, uint64_t count) nowait;
 /* Calls fn with the number of each. It must not wait. */
 void aliases_each(struct fuse *fuse, void (*fn)(uint64_t nodeid, void *arg), void *arg) nowait;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 #include "xlators/mount/fuse/names/coherence.h"
 
+#include "xlators/mount/fuse/names/alias.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/pages/pages.h"
 
@@ -123,8 +124,8 @@ double coherence_attr_timeout(const struct request *req, const gfid_t *gfid)
     double timeout_s = req->fuse->options.attribute_timeout;
     uint64_t until_ns = req->cover.attr_until_ns;
 
-    if (suspended_until_ns && env_now_ns() < suspended_until_ns)
-        return 0;
+    if (req->way || (suspended_until_ns && env_now_ns() < suspended_until_ns))
+        return 0; /* no recall reaches an alias */
     return is_leased(req, until_ns) && follows_leases(timeout_s) ? covered(req, until_ns, timeout_s)
                                                                  : timeout_s;
 }
@@ -288,25 +289,84 @@ static void name_job_wait(void *arg)
     name_job_unref_locked(job);
 }
 
-static int name_job_start(struct fuse *fuse, const struct inode *dir,
-                          const struct cache_notice *notice, uint64_t until_ns)
+static void name_expire(struct fuse *fuse, uint64_t dir_nodeid, const char *name,
+                        struct fgroup *waits, uint64_t until_ns)
 {
-    size_t bytes = strlen(notice->change->name) + 1;
+    size_t bytes = strlen(name) + 1;
     struct name_job *job = calloc(1, sizeof(*job) + bytes);
 
-    if (!job)
-        return -ENOMEM;
-    *job = (struct name_job){ fuse, inode_nodeid(dir), until_ns, .refs = 2 };
+    if (!job) {
+        env_sleep(until_ns - MIN(until_ns, env_now_ns()));
+        return;
+    }
+    *job = (struct name_job){ fuse, dir_nodeid, until_ns, .refs = 2 };
     fcond_init(&job->done);
-    memcpy(job->name, notice->change->name, bytes);
+    memcpy(job->name, name, bytes);
     fuse_fiber_enter(fuse);
     if (fiber_start("fuse forget name", name_job_run, job) < 0) {
         fuse_fiber_leave(fuse);
         job->refs--;
     }
-    if (fgroup_start(notice->pending, "fuse recall", name_job_wait, job) < 0)
+    if (fgroup_start(waits, "fuse recall", name_job_wait, job) < 0)
         name_job_wait(job);
-    return 0;
+}
+
+static uint64_t latest_expiry_ns(void)
+{
+    return env_now_ns() + CACHE_KERNEL_NS + CACHE_MARGIN_NS;
+}
+
+static void name_expire_in_aliases(struct fuse *fuse, const struct inode *dir, uint64_t spared_way,
+                                   const char *name, struct fgroup *waits)
+{
+    for (uint64_t nodeid, way = 0; (nodeid = alias_next_caching(fuse, dir, &way));)
+        if (way != spared_way)
+            name_expire(fuse, nodeid, name, waits, latest_expiry_ns());
+}
+
+static bool is_in_kernel(const struct fuse *fuse, const struct inode *inode)
+{
+    return inode->lookups > 0 || inode == fuse->root;
+}
+
+/* way: of the node through which the name was changed. */
+static void name_expire_elsewhere(struct fuse *fuse, struct inode *dir, uint64_t way,
+                                  const char *name)
+{
+    struct fgroup waits;
+
+    fgroup_init(&waits, 0);
+    name_expire_in_aliases(fuse, dir, way, name, &waits);
+    if (way && is_in_kernel(fuse, dir)) {
+        name_expire(fuse, inode_nodeid(dir), name, &waits, latest_expiry_ns());
+        kernel_forget_attributes(fuse, dir);
+    }
+    fgroup_wait(&waits, NULL, NULL);
+    fgroup_fini(&waits);
+}
+
+/* The names follow the fixed part of the body, and body_min allows two bytes for each text. */
+static void names_expire_elsewhere(const struct request *req)
+{
+    const bool renames = request_is(req, OP_RENAMES);
+    size_t offset = req->kind->body_min - (renames || req->in.opcode == FUSE_SYMLINK ? 4 : 2);
+
+    name_expire_elsewhere(req->fuse, req->subjects.inodes[0], req->way, request_text(req, &offset));
+    if (renames)
+        name_expire_elsewhere(req->fuse, req->subjects.inodes[1], req->target_way,
+                              request_text(req, &offset));
+}
+
+void coherence_update_other_nodes(const struct request *req)
+{
+    if (!request_is(req, OP_NAMES | OP_CHANGES) || !req->subjects.inodes[0])
+        return;
+    if (req->way || req->target_way)
+        req->fuse->coherence.recalls++; /* for a lookup that has the former answer */
+    if (request_is(req, OP_NAMES))
+        names_expire_elsewhere(req);
+    else if (req->way)
+        kernel_forget_attributes(req->fuse, req->subjects.inodes[0]);
 }
 
 /* An added name can only contradict a negative entry. Dropping a positive one for no reason would
@@ -332,8 +392,7 @@ static void recall_name(struct fuse *fuse, const struct inode *dir, struct cache
         return;
     uint64_t until_ns = MIN(expiry_ns, time_of(*dir_expiry_of(fuse, &dir->gfid), now_ns)) +
                         CACHE_MARGIN_NS;
-    if (name_job_start(fuse, dir, notice, until_ns) < 0 && now_ns < until_ns)
-        env_sleep(until_ns - now_ns);
+    name_expire(fuse, inode_nodeid(dir), change->name, notice->pending, until_ns);
 }
 
 /* --- attributes ------------------------------------------------------------------------------- */
@@ -425,8 +484,11 @@ void coherence_recall(struct fuse *fuse, struct cache_notice *notice)
     fuse->coherence.recalls += !notice->is_withheld;
     AUTO(inode) inode = inode_find(fuse->xl->graph->inodes, &notice->change->gfid);
 
-    if (!inode || !fuse->ready || fuse->stopping || fuse->end_seen ||
-        (inode->lookups == 0 && inode != fuse->root))
+    if (!inode || !fuse->ready || fuse->stopping || fuse->end_seen)
+        return;
+    if (notice->change->name)
+        name_expire_in_aliases(fuse, inode, 0, notice->change->name, notice->pending);
+    if (!is_in_kernel(fuse, inode))
         return;
     if (notice->change->name)
         recall_name(fuse, inode, notice);

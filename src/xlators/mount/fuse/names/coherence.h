@@ -26,6 +26,9 @@ void coherence_note_change(const struct request *req) nowait;
 /* Before a rename, which moves the kernel's entry with its timeout. */
 void coherence_note_rename(struct fuse *fuse, const struct rename_args *args, bool is_exchange)
     nowait;
+/* Before the reply to a request that has succeeded. Linux applies a change only to the node of a
+ * directory through which it was made, and not to its other ones (alias.h). */
+void coherence_update_other_nodes(const struct request *req);
 
 /* Whether the file's attributes may have been recalled in the last seconds. */
 bool coherence_is_contended(struct fuse *fuse, const gfid_t *file) nowait;

@@ -78,9 +78,12 @@ static bool target_resolve(struct request *req)
     memcpy(&newdir, req->body, sizeof(newdir));
     if (!nodeid_is_alias(newdir))
         return true;
-    if (!alias_of(newdir))
+    struct alias *alias = alias_of(newdir);
+    if (!alias)
         return false;
-    newdir = inode_nodeid(alias_of(newdir)->inode);
+    alias_note_entry(req->fuse, alias);
+    req->target_way = alias->way;
+    newdir = inode_nodeid(alias->inode);
     memcpy(req->body, &newdir, sizeof(newdir));
     return true;
 }
@@ -98,7 +101,9 @@ const struct operation *alias_operation(struct request *req)
         return &refused;
     if (!nodeid_is_alias(req->in.nodeid))
         return NULL;
-    const struct alias *alias = alias_of(req->in.nodeid);
+    struct alias *alias = alias_of(req->in.nodeid);
+    if (alias && req->in.opcode == FUSE_RENAME2) /* it may be an exchange */
+        alias_note_entry(req->fuse, alias);
     req->way = alias ? alias->way : WAY_GFID_DIR;
     req->in.nodeid = alias ? inode_nodeid(alias->inode) : FUSE_ROOT_ID;
     return alias ? NULL : gfid_dir_operation(req->kind, req->in.opcode);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <pthread.h>
+#include <sys/queue.h>
 
 #include "fop/iatt.h"
 #include "xlators/mount/fuse/state/ids.h"
@@ -61,6 +62,7 @@ struct names_mount {
     transient pthread_mutex_t aliases_mutex;
     void *aliases; /* see alias.h; under it, as the next */
     uint64_t alias_ways;
+    transient LIST_HEAD(, alias) caching_aliases; /* see alias_note_entry; under it too */
     gfid_t *forgotten; /* a ring of file_handle_limit entries (export.c); under fuse->mutex */
     uint64_t forgotten_count;
     transient struct replaced replaced[FUSE_REPLACED_MAX]; /* under fuse->mutex */
