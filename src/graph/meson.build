@@ -23,6 +23,7 @@ graph_sources = files(
     'locks/table.c',
     'locks/transfer.c',
     'locks/verdict.c',
+    'locks/watch.c',
     'losses.c',
     'latency.c',
     'leases/held_lease.c',

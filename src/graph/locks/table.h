@@ -32,6 +32,7 @@ static inline struct lock_filter locks_protecting(const struct fd *fd)
 struct lock_brick {
     const struct xlator *xl;
     _Atomic uint32_t grant_count; /* of all files */
+    _Atomic uint32_t watched;     /* the connection that it ends if we fall silent (watch.h) */
 };
 
 /* The brick has granted the lock, or is about to be sent the unlock. -ENOLCK: there is no memory,

@@ -8,6 +8,7 @@
 
 #include "core/env.h"
 #include "core/guards.h"
+#include "fop/keys.h"
 #include "graph/leases/lease_table.h"
 
 struct held *held_new(enum held_kind kind, const struct call *call)
@@ -450,6 +451,8 @@ bool held_lose_locked(struct held *held, uint64_t loss)
     if (atomic_exchange(&held->fd->lost_locks, true))
         return false;
     held->client->lost_fds++;
+    if (held->client->session && !held->client->is_silent) /* no reconnection will tell it */
+        contention_notify_locked(held->client, &held->inode->inode->gfid, CHECK_LOCKS_KEY);
     return true;
 }
 

@@ -227,7 +227,9 @@ static int request_run(struct request *req)
         request_identify(req, runs_as_opener(req));
     if (req->in.unique & WIRE_UNIQUE_RESENT)
         recovery_undo_open(req);
-    recovery_refuse_former_holder(req);
+    const int unknown = recovery_refuse_former_holder(req);
+    if (unknown < 0)
+        return unknown;
     if (req->operation->flags & OP_EARLY)
         return req->operation->run ? req->operation->run(req) : req->operation->result;
     ledger_note_request(req);

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "core/env.h"
+#include "xlators/mount/fuse/crash/lock_doubts.h"
 #include "xlators/mount/fuse/dispatch.h"
 #include "xlators/mount/fuse/kernel/device.h"
 #include "xlators/mount/fuse/kernel/traffic.h"
@@ -333,6 +334,7 @@ static int fuse_init(struct xlator *xl)
         LIST_INIT(&fuse->pending[i].requests);
     }
     tree_init(&fuse->tree);
+    lock_doubts_init(fuse);
     fmutex_init(&fuse->changes.syncing);
     bell_init(fuse);
     fmutex_init(&fuse->pages.lock_files.mutex);
@@ -351,6 +353,7 @@ static void fuse_fini(struct xlator *xl)
     /* the children have stopped, so whoever waited in them has been answered */
     if (fuse->root && fuse_drain(fuse, FINI_WAIT_MS))
         fuse_release_all(fuse);
+    lock_watch_remove(&fuse->crash.watch);
     traffic_end(fuse);
     if (fuse->crash.owner_fd >= 0)
         env_close(fuse->crash.owner_fd);

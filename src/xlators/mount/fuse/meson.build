@@ -5,6 +5,7 @@ xlator_sources += files(
     'callers/capabilities.c',
     'crash/fence.c',
     'crash/former_holders.c',
+    'crash/lock_doubts.c',
     'crash/lock_ranges.c',
     'crash/notes.c',
     'crash/stored.c',

@@ -310,6 +310,7 @@ static void stop_serving_locked(struct remote *remote)
 {
     if (remote->generation) {
         remote->generation = 0;
+        remote_doubt_locks(remote);
         remote_lineage_count_locked(remote, false);
         remote->left_ns = env_now_ns();
         remote->silent_ns = rpc_client_silent_since(remote->rpc);
@@ -481,6 +482,7 @@ static int begin_serving(struct remote *remote, uint32_t generation)
     remote_fds_release_locked(remote, generation); /* from here on who closes one says it himself */
     remote_doubts_settle_locked(remote, generation);
     remote_lineage_count_locked(remote, true);
+    remote_doubt_locks(remote);
     remote->generation = generation;
     fcond_wake_all(&remote->changed);
     return 0;
@@ -738,6 +740,8 @@ static void tell_upcall(struct remote *remote, uint32_t procedure, struct reader
         wide_locks_end_locked(remote, &upcall.gfid, NULL);
     } else if (ret == 0 && upcall.contention && strcmp(upcall.domain, ROOM_WAIT_KEY) == 0) {
         remote->awaits_room_until_ns = env_now_ns() + ROOM_NOTICE_TERM_S * NS_PER_S;
+    } else if (ret == 0 && upcall.contention && strcmp(upcall.domain, CHECK_LOCKS_KEY) == 0) {
+        remote_doubt_locks(remote);
     } else if (ret == 0) {
         xlator_notify(remote->xl, EVENT_UPCALL, &upcall);
     } else if (ret == -EOPNOTSUPP) {

@@ -353,6 +353,7 @@ const struct scenario mount_scenarios[] = {
     { "mount-one-writer", one_writer_run },
     { "mount-chmod", chmod_run },
     { "mount-locks", locks_run },
+    { "mount-lost-lock", mount_lost_lock_run },
     { "mount-rotated-log", rotated_log_run },
     { "mount-kept-pages", mount_kept_pages_run },
     { "mount-mapped-rows", mount_mapped_rows_run },

@@ -6,8 +6,9 @@
 
 extern const struct scenario mount_scenarios[], mount_crash_scenarios[], range_scenarios[];
 
-/* kept.c, mappings.c, names.c */
+/* kept.c, lost_locks.c, mappings.c, names.c */
 void mount_kept_pages_run(void);
+void mount_lost_lock_run(void);
 void mount_mapped_rows_run(void);
 void mount_shared_memory_run(void);
 void mount_names_run(void);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "core/env.h"
+#include "xlators/mount/fuse/crash/lock_doubts.h"
 #include "xlators/mount/fuse/names/limit.h"
 #include "xlators/mount/fuse/names/replaced.h"
 #include "xlators/mount/fuse/ops/ops.h"
@@ -80,6 +81,12 @@ static uint64_t bars_review(struct fuse *fuse)
     return 2 * NS_PER_S;
 }
 
+static uint64_t locks_review(struct fuse *fuse)
+{
+    lock_doubts_review(fuse);
+    return 2 * NS_PER_S;
+}
+
 static void symlink_forget(struct inode *inode, void *fuse)
 {
     if (S_ISLNK(inode->type) && inode->lookups)
@@ -104,6 +111,8 @@ void fuse_chores_start(struct fuse *fuse)
         ret = fuse_chore_start(fuse, "fuse callers", threads_forget);
     if (ret == 0)
         ret = fuse_chore_start(fuse, "fuse bars", bars_review);
+    if (ret == 0)
+        ret = fuse_chore_start(fuse, "fuse locks", locks_review);
     if (ret == 0)
         ret = fuse_chore_start(fuse, "fuse idle files", idle_files_sync);
     if (ret == 0)

@@ -10,6 +10,7 @@
 #include "core/env.h"
 #include "core/offload.h"
 #include "fop/write_flags.h"
+#include "xlators/mount/fuse/crash/lock_doubts.h"
 #include "xlators/mount/fuse/crash/lock_ranges.h"
 #include "xlators/mount/fuse/crash/notes.h"
 #include "xlators/mount/fuse/crash/unsynced.h"
@@ -408,6 +409,8 @@ static int flush_do(struct request *req, struct handle *handle)
         handle->inode_state->no_capability_until_ns = handle->inode_state->no_acl_until_ns = 0;
     if (!had_locks && changes == handle->flushed && !inode_was_locked(req->fuse, handle->fd->inode))
         return 0;
+    if (had_locks)
+        lock_doubts_settle_unlock(req->fuse, handle);
     lock_ranges_note_flush(req->fuse, handle, in->lock_owner);
     request_owner(req, in->lock_owner);
     int ret = fop_flush(fuse_child(req->fuse), &req->call, &args, &out);

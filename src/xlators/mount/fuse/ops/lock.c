@@ -16,6 +16,7 @@
 #include "graph/handover/codec.h"
 #include "xlators/mount/fuse/crash/fence.h"
 #include "xlators/mount/fuse/crash/former_holders.h"
+#include "xlators/mount/fuse/crash/lock_doubts.h"
 #include "xlators/mount/fuse/crash/lock_ranges.h"
 #include "xlators/mount/fuse/crash/notes.h"
 #include "xlators/mount/fuse/names/coherence.h"
@@ -132,6 +133,7 @@ static int lock_do(struct fuse *fuse, struct call *call, struct fd *fd, uint32_t
 int lock_inherit(struct fuse *fuse, struct call *call, struct handle *handle,
                  const struct range_lock *lock)
 {
+    fuse->crash.watch.is_armed = true;
     return handle_owner_add(handle, lock->owner, lock->is_flock)
                ?: lock_do(fuse, call, handle->fd, LK_INHERIT, lock, NULL);
 }
@@ -187,6 +189,7 @@ static void unlock(struct fuse *fuse, struct handle *handle, uint64_t owner, boo
 
     if (has_successor(fuse, handle, owner))
         return;
+    lock_doubts_settle_unlock(fuse, handle);
     lock_ranges_note(fuse, handle, &whole);
     /* a failure is the brick's loss of the file, and of its locks */
     (void)lock_do(fuse, &call, handle->fd, LK_SET, &whole, NULL);
@@ -302,8 +305,11 @@ int setlk_run(struct request *req)
                                                                                : LK_SET;
     struct handle *handle = handle_of(in->fh);
     const struct range_lock lock = lock_read(in);
+    const uint32_t doubts = lock_doubts_request_begin(req->fuse, handle);
     int ret = 0;
 
+    if (lock.type == F_UNLCK)
+        lock_doubts_settle_unlock(req->fuse, handle);
     if (!lock.is_flock)
         shared_memory_lock_begin(req, handle, lock.type);
     lock_mark_if_mapped(req->fuse, handle);
@@ -324,6 +330,7 @@ int setlk_run(struct request *req)
         handle->crash.locker = lock.pid;
         ledger_note_handle(handle);
         lock_ranges_note(req->fuse, handle, &lock);
+        lock_doubts_request_end(req->fuse, doubts);
         lock_mark_if_mapped(req->fuse, handle);
         lock_file_declare(req->fuse, handle);
         pages_lock_end(req, handle);
@@ -387,4 +394,5 @@ void locks_handle_transfer(struct handover *state, struct fuse *fuse, struct han
             handover_has(state, NULL);
     }
     lock_ranges_transfer(state, fuse, handle);
+    fuse->crash.watch.is_armed |= handle->crash.range_count > 0;
 }

@@ -32,8 +32,7 @@ void recovery_fail_holder(struct fuse *fuse, struct handle *handle, bool is_floc
     handle->crash.is_lost = true;
     node->was_locked = true;
     node->crash.has_lost_locks |= !is_flock || fence_is_needed(handle);
-    if (!handle->crash.bars_locker)
-        former_holder_add(fuse, handle);
+    former_holder_add(fuse, handle);
 }
 
 static bool has_lost_write(int fd, uint64_t inode_number, void *arg)
@@ -98,7 +97,6 @@ void recovery_fail_writers(struct fuse *fuse, bool is_everybody)
     hop(pool_default(), writers_hop, &(struct search){ fuse, is_everybody });
 }
 
-/* No request would show us the writes of a former holder in passthrough. */
 void recovery_spread_losses(struct fuse *fuse)
 {
     for_each_handle(at, fuse)
@@ -106,10 +104,11 @@ void recovery_spread_losses(struct fuse *fuse)
         const struct inode_state *node = slot_get(&at->fd->inode->slots, fuse->xl);
         ledger_note_losses(fuse, at->fd->inode);
         ledger_note_handle(at);
-        if (at->crash.is_lost || node->crash.has_lost_locks ||
-            (at->pages.writes_unseen && is_former_holder(fuse, at->fd->pid)))
+        if (at->crash.is_lost || node->crash.has_lost_locks)
             handle_lose(at);
     }
+    if (fuse->crash.former_holder_count)
+        former_holders_fail_writers(fuse);
 }
 
 /* --- inheriting ------------------------------------------------------------------------------- */

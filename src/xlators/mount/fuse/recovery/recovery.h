@@ -40,7 +40,8 @@ void recovery_arm_mount(struct fuse *fuse);
 
 /* requests.c. NULL: the request runs as usual. */
 const struct operation *recovery_operation(const struct request *req) nowait;
-/* On its fiber: makes a change fail whose caller has lost a lock (former_holders.h). */
-void recovery_refuse_former_holder(struct request *req);
+/* On its fiber: replaces the operation of a change whose caller has lost a lock (former_holders.h).
+ * Fails if the bricks cannot tell. */
+must_check int recovery_refuse_former_holder(struct request *req);
 /* Closes the file that a request had opened when the crash came, if it is such a one. */
 void recovery_undo_open(const struct request *req);

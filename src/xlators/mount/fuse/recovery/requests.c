@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* The requests that a mount does not run after a recovery: changes that the dead process had read,
- * and those that name what was lost with it. */
+/* The requests that a mount does not run: the changes of former lock holders, and after a recovery
+ * those that the dead process had read, or that name what was lost with it. */
 #include <errno.h>
 #include <fcntl.h>
 
+#include "graph/gate.h"
 #include "graph/handover/recoveries.h"
 #include "xlators/mount/fuse/crash/fence.h"
 #include "xlators/mount/fuse/crash/former_holders.h"
+#include "xlators/mount/fuse/crash/lock_doubts.h"
 #include "xlators/mount/fuse/crash/notes.h"
 #include "xlators/mount/fuse/crash/stored.h"
 #include "xlators/mount/fuse/ops/lock.h"
@@ -103,7 +105,7 @@ static const struct operation *handle_operation(const struct request *req, struc
     former_holder_note_request(req, handle);
     if (is_refused)
         handle_lose(handle);
-    if (releases_locks(req) && !handle->fd->is_void)
+    if (releases_locks(req) && (!handle->fd->is_void || handle->crash.range_count))
         return NULL;
     if (handle->crash.is_lost || uses_fenced_pages(req, handle))
         return lost_operation(req, handle);
@@ -140,7 +142,7 @@ static const struct operation *operation_choose(const struct request *req, bool 
 
 static bool needs_examination(const struct request *req)
 {
-    return recoveries.count && !request_is(req, OP_INLINE) && !nodeid_is_bell(req->in.nodeid) &&
+    return !request_is(req, OP_INLINE) && !nodeid_is_bell(req->in.nodeid) &&
            req->body_bytes >= req->kind->body_min;
 }
 
@@ -156,19 +158,46 @@ static bool may_repeat(const struct request *req)
  * change: the ledger has the lock, or it has ended with the old session. */
 const struct operation *recovery_operation(const struct request *req)
 {
-    if (!needs_examination(req))
+    if ((!recoveries.count && !req->fuse->crash.has_failed_handles) || !needs_examination(req))
         return NULL;
     return operation_choose(req, (req->in.unique & WIRE_UNIQUE_RESENT) && request_is_change(req) &&
                                      !may_repeat(req));
 }
 
-void recovery_refuse_former_holder(struct request *req)
+/* Under an outdated graph it goes on, and protocol/client asks again after the edit. */
+static int doubts_settle(struct request *req, const struct handle *handle)
 {
-    if (req->fuse->crash.former_holder_count && needs_examination(req) &&
-        req->operation != &failed && req->operation != &failed_write &&
-        (request_is_change(req) || opens_for_writing(req)) &&
-        is_former_holder(req->fuse, (pid_t)req->in.pid))
+    struct fuse *fuse = req->fuse;
+
+    graph_enter(fuse->xl->graph);
+    const int ret = lock_doubts_settle(fuse, is_write_back(req) ? 0 : (pid_t)req->in.pid,
+                                       handle ? handle->fd : NULL);
+    graph_leave(fuse->xl->graph);
+    return ret == -FOP_OUTDATED ? 0 : ret;
+}
+
+int recovery_refuse_former_holder(struct request *req)
+{
+    struct fuse *fuse = req->fuse;
+    struct handle *handle = req->subjects.handles[1] ?: req->subjects.handles[0];
+
+    if (!fuse->crash.watch.is_armed && !fuse->crash.former_holder_count)
+        return 0;
+    if ((!fuse->crash.former_holder_count && !lock_doubts_exist(fuse)) || !needs_examination(req) ||
+        req->operation == &failed || req->operation == &failed_write ||
+        !(request_is_change(req) || opens_for_writing(req)) ||
+        (handle && handle->fd->is_void && !handle->crash.is_lost)) /* it fails with EBADFD */
+        return 0;
+    const int ret = doubts_settle(req, handle);
+    if (ret == -EBADFD && (!handle || handle->crash.is_lost || !former_holder_void(fuse, handle)))
         req->operation = operation_choose(req, true);
+    if (ret == 0 || ret == -EBADFD)
+        return 0;
+    if (handle && is_write_back(req))
+        lost_pages_write_failed(fuse, handle);
+    if (handle && req->in.opcode == FUSE_WRITE)
+        version_note_failed_write(fuse, handle);
+    return ret;
 }
 
 static struct handle *handle_opened_by(struct fuse *fuse, uint64_t unique)

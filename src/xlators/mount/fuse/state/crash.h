@@ -6,12 +6,14 @@
 #include <sys/queue.h>
 
 #include "fop/lock_index.h"
+#include "graph/locks/watch.h"
 #include "xlators/mount/fuse/state/ids.h"
 
 #define FUSE_BYSTANDERS_KNOWN 64
 
 struct bystander { /* see crash/former_holders.c */
     int32_t process;
+    uint32_t doubts; /* the lock_watch's, for which that was found */
     uint64_t until_ns;
 };
 
@@ -23,9 +25,13 @@ struct crash_mount {                                    /* see recovery/recovery
     transient uint32_t short_lives;
     transient uint32_t former_losses;  /* the ledger's count at the latest crash */
     transient _Atomic bool is_pinning; /* files in passthrough may lack their new leases */
-    transient LIST_HEAD(, handle) former_holders; /* under handles_mutex, as the next */
-    transient struct bystander bystanders[FUSE_BYSTANDERS_KNOWN];
+    transient struct bystander bystanders[FUSE_BYSTANDERS_KNOWN]; /* under handles_mutex */
     transient _Atomic uint32_t former_holder_count;
+    transient _Atomic bool has_failed_handles; /* or has had */
+    transient struct lock_watch watch;         /* see lock_doubts.h, as the next three */
+    transient _Atomic uint32_t settled_doubts;
+    transient uint32_t reviewed_doubts;
+    transient _Atomic bool owes_fences;
 };
 
 struct crash_inode {
@@ -48,8 +54,8 @@ struct crash_handle {
     _Atomic bool must_rewind;               /* its listing was lost */
     _Atomic int32_t locker;   /* the process that was last granted a lock through it; or 0 */
     _Atomic bool bars_locker; /* see former_holders.h, as the next */
-    transient LIST_ENTRY(handle) of_former_holders;
-    transient LIST_HEAD(, noted_lock) ranges; /* see lock_ranges.h, as the next two */
+    transient _Atomic uint32_t settled_doubts; /* the lock_watch's, when its locks last stood */
+    transient LIST_HEAD(, noted_lock) ranges;  /* see lock_ranges.h, as the next two */
     transient _Atomic uint32_t range_count;
     _Atomic bool has_unknown_locks;
     transient struct ledger_record *stored; /* stored.h; under the handle's mutex, as the next */

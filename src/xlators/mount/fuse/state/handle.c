@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "fop/caller.h"
 #include "graph/fop_call.h"
 #include "graph/handover/recoveries.h"
 #include "xlators/mount/fuse/state/state.h"
@@ -74,6 +75,7 @@ struct handle *handle_new(struct fuse *fuse, struct fd *fd)
     if (!handle)
         return NULL;
     handle->fd = fd;
+    fd->pid = caller_process_of(fd->pid); /* the thread may end before the file is closed */
     handle->id = id_new(handle);
     handle->pages.inherited_lease = -1;
     handle->refs = 1;

@@ -240,6 +240,9 @@ int exchange_begin(struct remote *remote, const struct call *call, enum fop op, 
 {
     if (call->owner.bytes > RPC_LK_OWNER_MAX)
         return -EINVAL;
+    const int refusal = remote_admit_change(remote, call, op, args, generation);
+    if (refusal < 0)
+        return refusal;
     fill_cred(remote, call, &exchange->cred);
     AUTO(rpc_call) rpc_call = NULL;
     rpc_call = rpc_call_new(remote->rpc, FOP_PROGRAM, FOP_VERSION, fop_info[op].procedure,

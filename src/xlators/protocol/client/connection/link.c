@@ -2,8 +2,13 @@
 #include "xlators/protocol/client/connection/link.h"
 
 #include <errno.h>
+#include <fcntl.h>
 
 #include "fop/caller.h"
+#include "fop/fop_codec.h"
+#include "fop/lock_keys.h"
+#include "graph/locks/watch.h"
+#include "xlators/protocol/client/connection/exchange.h"
 
 enum {
     SET_LK_VER = 4
@@ -37,6 +42,7 @@ void remote_rest(struct remote *remote)
     if (!remote->uses_locks)
         rpc_client_rest(remote->rpc);
     remote->is_watched_closely = false;
+    remote->brick.watched = 0;
 }
 
 void remote_disconnect(struct xlator *xl, uint32_t connection)
@@ -65,6 +71,88 @@ int remote_set_lock_version(struct remote *remote, uint32_t version, uint64_t un
     writer_u32(rpc_call_writer(call), version);
     int ret = rpc_call_run(call);
     return ret == -EREMOTEIO && call->accept == RPC_SYSTEM_ERR ? -EAGAIN : ret;
+}
+
+/* --- changes under locks -------------------------------------------------------------------------
+ * A brick gives a lock away only after the holder's connection has ended. The changes under that
+ * lock may go to other sets, so their bricks must end their connections too, and earlier. */
+
+static struct lock_watch *watch_of(const struct remote *remote)
+{
+    const struct graph *graph = remote->xl->graph;
+
+    return graph ? lock_watch_of(graph->inodes) : NULL;
+}
+
+void remote_doubt_locks(struct remote *remote)
+{
+    struct lock_watch *watch = watch_of(remote);
+
+    if (watch && remote->uses_locks)
+        watch->doubts++;
+}
+
+/* Not marks, syncs and unlocks, which must complete a change that has begun. */
+static bool is_programs_change(const struct call *call, enum fop op, const void *args)
+{
+    if (op == FOP_OPEN)
+        return call->pid >= 0 && (((const struct open_args *)args)->flags & O_TRUNC);
+    return call->pid >= 0 && fop_info[op].modifies != MODIFIES_NOTHING && op != FOP_XATTROP &&
+           op != FOP_FXATTROP;
+}
+
+static bool has_other_sets(const struct xlator *xl)
+{
+    for (; xl->parent_count > 0; xl = xl->parents[0])
+        if (xl->parents[0]->type->spreads_files && xl->parents[0]->child_count > 1)
+            return true;
+    return false;
+}
+
+/* A brick ends a silent connection after 3.5 s once it has carried a request for an internal lock.
+ * This one changes nothing. Any pause before it has gone unnoticed. */
+static int ask_to_be_watched(struct remote *remote, struct lock_watch *watch, uint32_t generation)
+{
+    AUTO(inode) root = inode_get(remote->xl->graph->inodes, &gfid_root);
+    const struct inodelk_args args = { .inode = root,
+                                       .cmd = LK_SETLK,
+                                       .type = RANGE_UNLOCK,
+                                       .lock.type = RANGE_UNLOCK,
+                                       .domain = CHECK_LOCKS_KEY };
+    struct inodelk_reply reply = { 0 };
+    struct call call = { .pid = PID_NO_ROOT_SQUASH };
+    enum fate fate;
+
+    if (!root)
+        return -ENOMEM;
+    remote_watch_closely(remote);
+    const int ret = remote_exchange(remote, &call, FOP_INODELK, &args, NULL, generation, &reply,
+                                    &fate);
+    inodelk_reply_fini(&reply);
+    if (fate != ANSWERED) /* the connection has ended, so the change cannot be sent either */
+        return remote_was_refused(remote, generation, ret) ? ret : 0;
+    if (ret == -ENOMEM || ret == -FOP_OUTDATED)
+        return ret;
+    watch->doubts++;
+    remote->brick.watched = generation;
+    return 0;
+}
+
+int remote_admit_change(struct remote *remote, const struct call *call, enum fop op,
+                        const void *args, uint32_t generation)
+{
+    struct lock_watch *watch = watch_of(remote);
+
+    if (!watch || !is_programs_change(call, op, args))
+        return 0;
+    if (remote->brick.watched != generation && remote->has_session && has_other_sets(remote->xl)) {
+        const int ret = ask_to_be_watched(remote, watch, generation);
+        if (ret < 0)
+            return ret;
+    }
+    return watch->admit(watch->arg, call,
+                        op == FOP_COPY_FILE_RANGE ? ((const struct copy_file_range_args *)args)->out
+                                                  : fop_subject_fd(op, args));
 }
 
 /* --- callers ---------------------------------------------------------------------------------- */

@@ -38,6 +38,11 @@ struct visit remote_visit(const struct remote *remote) nowait;
 void remote_watch_closely(struct remote *remote) nowait;
 /* Until the next remote_watch_closely, pings only while a call is outstanding. */
 void remote_rest(struct remote *remote) nowait;
+/* The connection has begun or ended, or the brick has taken a lock away (graph/locks/watch.h). */
+void remote_doubt_locks(struct remote *remote) nowait;
+/* Before each attempt to send a request. Fails as lock_watch.admit. */
+must_check int remote_admit_change(struct remote *remote, const struct call *call, enum fop op,
+                                   const void *args, uint32_t generation);
 /* After has_session has changed. */
 void remote_set_heartbeat(struct remote *remote) nowait;
 /* The translator's disconnect hook. */
