@@ -10,6 +10,7 @@ import mmap
 import os
 import sqlite3
 import struct
+import subprocess
 import time
 
 import support
@@ -30,8 +31,8 @@ def two_paths(volume, data):
     return here, there
 
 
-def lock(fd, kind, byte):
-    return harness.errno_of(fcntl.lockf, fd, kind | fcntl.LOCK_NB, 1, byte)
+def lock(fd, kind, start, length=1):
+    return harness.errno_of(fcntl.lockf, fd, kind | fcntl.LOCK_NB, length, start)
 
 
 def alternate_rows_stay(test, volume):
@@ -115,28 +116,26 @@ def a_page_without_a_copy_fails_only_in_a_conflict(test, volume):
         test.check(result or data[0] == first, "the store, since msync has succeeded")
 
 
-def a_database_is_used_by_one_mount_at_a_time(test, volume):
-    def connect(mount):
-        return contextlib.closing(sqlite3.connect(mount.path / "db", isolation_level=None,
-                                                  timeout=0.1))
+def a_database_waits_for_its_mounts_turn(test, volume):
+    def waits(mount):
+        before = support.counter(mount, "requests")
+        time.sleep(0.5)     # SQLite would try again sooner
+        return support.counter(mount, "requests_running") > 0 and \
+            support.counter(mount, "requests") == before
 
-    def inserts(db):
-        with contextlib.suppress(sqlite3.OperationalError):
-            db.execute("insert into t values(1)")
-            return True
-        return False
-
-    mounts = volume.mount(), volume.mount()
-    with connect(mounts[0]) as db:
-        db.executescript("pragma journal_mode = wal; create table t(x)")
-    with connect(mounts[0]) as db, connect(mounts[1]) as refused:
-        test.check(inserts(db), "the first mount commits")
-        test.check(not inserts(refused), "the second is refused")     # SQLite tries for 10 s
-        test.check(inserts(db), "the first goes on")
-        db.close()
-        test.await_true(lambda: inserts(refused), "the second commits after the first's close")
-    with connect(mounts[0]) as db:
-        test.equal(db.execute("select count(*) from t").fetchone(), (3,), "the rows")
+    first, *others = (volume.mount() for _ in range(3))
+    waiters = []
+    with contextlib.closing(sqlite3.connect(first.path / "db", isolation_level=None)) as db:
+        db.executescript("pragma journal_mode = wal; create table t(x); insert into t values(0)")
+        for mount in others:
+            waiters.append(subprocess.Popen(["sqlite3", mount.path / "db",
+                                             "insert into t values(1)"]))
+            test.await_true(lambda: waits(mount) or waiters[-1].poll() is not None, "a wait")
+        test.equal([one.poll() for one in waiters], [None, None], "the other mounts wait")
+        db.execute("insert into t values(0)")
+    test.equal([one.wait() for one in waiters], [0, 0], "their exit codes")
+    said = test.run(["sqlite3", first.path / "db", "select x from t"]).text
+    test.equal(said.split(), ["0", "0", "1", "1"], "the rows")
 
 
 def the_rule_outlasts_the_bricks(test, volume):
@@ -146,16 +145,32 @@ def the_rule_outlasts_the_bricks(test, volume):
             lock(fd, fcntl.LOCK_EX, 0)
             memory[0] = 1
             lock(fd, fcntl.LOCK_SH, 0)
-            test.equal(lock(other, fcntl.LOCK_SH, 9), errno.EAGAIN, "another mount's lock")
+            test.equal(lock(other, fcntl.LOCK_SH, 9, 2), errno.EAGAIN, "another mount's lock")
             test.equal(harness.errno_of(fcntl.flock, other, fcntl.LOCK_EX), 0, "its flock")
             test.equal(len(there.read_bytes()), PAGE, "a backup")
             for brick in volume.bricks:
                 brick.kill()
             volume.server.gluster("volume", "start", volume.name, "force")
-            test.await_true(lambda: lock(other, fcntl.LOCK_SH, 9) == errno.EAGAIN,
+            test.await_true(lambda: lock(other, fcntl.LOCK_SH, 9, 2) == errno.EAGAIN,
                             "another mount's lock is refused after a restart")
             test.await_true(lambda: lock(fd, fcntl.LOCK_EX, 1) == 0, "the first mount's next lock")
         test.await_true(lambda: lock(other, fcntl.LOCK_SH, 9) == 0, "a lock after the close")
+
+
+def mounts_lock_their_own_records(test, volume):
+    """Each keeps its first record locked, and both count in a third one, without an msync."""
+    paths = two_paths(volume, bytes(PAGE))
+    with mapped(paths[0]) as one, mapped(paths[1]) as two:
+        for count, (fd, memory) in enumerate((one, two) * 5):
+            own = 100 + count % 2 * 100
+            test.equal([lock(fd, fcntl.LOCK_EX, start, 8) for start in (own, 0)], [0, 0], "locks")
+            test.equal(memory[0], count, "the count")
+            memory[0] += 1
+            memory[own] += 1
+            fcntl.lockf(fd, fcntl.LOCK_UN, 8)
+        fcntl.lockf(one[0], fcntl.LOCK_UN)
+        test.equal(lock(one[0], fcntl.LOCK_EX, 200), errno.EAGAIN, "a byte of the other's record")
+    test.equal(list(paths[0].read_bytes()[:201:100]), [10, 5, 5], "the records")
 
 
 def programs_can_take_turns(test, volume):
@@ -182,5 +197,6 @@ if __name__ == "__main__":
     support.main([alternate_rows_stay, flushes_on_one_mount_share_a_turn,
                   a_lone_mount_writes_whole_pages, a_mapping_keeps_what_others_write,
                   a_page_without_a_copy_fails_only_in_a_conflict,
-                  a_database_is_used_by_one_mount_at_a_time, the_rule_outlasts_the_bricks,
+                  a_database_waits_for_its_mounts_turn, the_rule_outlasts_the_bricks,
+                  mounts_lock_their_own_records,
                   programs_can_take_turns, files_that_are_not_mapped_are_locked_by_range], __doc__)

@@ -13,7 +13,7 @@ import harness
 import moving
 
 PAGE = 4096
-TRY_LOCK = "fcntl.lockf(fd, fcntl.LOCK_SH | fcntl.LOCK_NB, 1, 9)"
+TRY_LOCK = "fcntl.lockf(fd, fcntl.LOCK_SH | fcntl.LOCK_NB, 2, 9)"    # one byte would wait
 
 
 def opener(test, path):

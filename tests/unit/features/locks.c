@@ -1718,6 +1718,22 @@ static void the_holder_of_a_mapped_file_can_catch_up(void)
     world_free(world);
 }
 
+static void lost_shared_memory_is_rebuilt_before_it_is_used(void)
+{
+    struct world *world = world_new();
+
+    check_equal(lk(world, 0, "a", SETLK, RANGE_READ, 0, 1), 0);
+    check_equal(lk_keyed(world, 0, FLOCK_KEY, mapping_mark_owner(1), MAPPING_MARK_START), 0);
+    xlator_client_silent(world->fx->top, world->client[0]);
+    check_equal(lk(world, 1, "b", SETLK, RANGE_READ, 0, 1), -ENOLCK);
+    client_goes(world, 0);
+    check_equal(lk(world, 1, "b", SETLKW, RANGE_READ, 0, 1), -ENOLCK);
+    check_equal(lk(world, 1, "b", SETLK, RANGE_WRITE, 0, 1), 0);
+    check_equal(lk(world, 1, "b", SETLK, RANGE_UNLOCK, 0, 1), 0);
+    check_equal(lk(world, 2, "c", SETLK, RANGE_READ, 0, 1), 0);
+    world_free(world);
+}
+
 static void a_clients_locks_are_bounded(void)
 {
     enum { LIMIT = 65536, FILES = 512 };
@@ -2079,6 +2095,7 @@ static const struct fiber_case cases[] = {
     FIBER_CASE(a_lock_that_could_be_reclaimed_is_not_given_away, SIM_ONLY),
     FIBER_CASE(thousands_of_locks_come_and_go, PLAIN_ONLY),
     FIBER_CASE(the_holder_of_a_mapped_file_can_catch_up, ALL),
+    FIBER_CASE(lost_shared_memory_is_rebuilt_before_it_is_used, ALL),
     FIBER_CASE(a_clients_locks_are_bounded, PLAIN_ONLY),
     FIBER_CASE(all_clients_locks_are_bounded, PLAIN_ONLY),
     FIBER_CASE(domains_do_not_pile_up, PLAIN_ONLY),

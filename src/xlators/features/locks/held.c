@@ -187,15 +187,18 @@ static bool meet(const struct held *a, const struct held *b)
 }
 
 /* Names are locked by one owner only, whatever type he asks for: as the genuine brick does. */
-static bool conflict(const struct held *a, const struct held *b)
+static bool conflict_anywhere(const struct held *a, const struct held *b)
 {
     bool excludes = a->type == RANGE_WRITE || b->type == RANGE_WRITE || a->kind == HELD_ENTRYLK;
-    if (a->inode->is_mapped && mapped_excludes(a, b))
-        return true;
     if (held_is_mark(a) || held_is_mark(b))
         return false;
     return meet(a, b) && a->domain == b->domain && !same_owner(a, b) && overlap(a, b) &&
            excludes && !(a->is_suspended && b->suspend);
+}
+
+static bool conflict(const struct held *a, const struct held *b)
+{
+    return conflict_anywhere(a, b) || (a->inode->is_mapped && mapped_excludes(a, b));
 }
 
 bool held_conflicts(const struct held *held, const struct held *want)
@@ -441,6 +444,7 @@ static void void_all(struct inode *inode, const struct client *client)
 bool held_lose_locked(struct held *held, uint64_t loss)
 {
     (void)proxied_revoke_locked(held->client->locks, held);
+    mapped_note_loss_locked(held);
     if (!held->fd)
         return false;
     held->fd->is_void = true;
@@ -614,11 +618,22 @@ static enum verdict judge_locked(struct locks *locks, const struct locks_inode *
     return IS_FREE;
 }
 
+/* SQLite takes any write lock that its test finds for one of the byte that it has asked about. */
+static const struct held *plainest_blocker(const struct held *want, const struct held *blocker)
+{
+    struct held_walk walk = held_walk_in(want->inode, held_range(want));
+
+    for (const struct held *held; want->inode->is_mapped && (held = held_next_locked(&walk));)
+        if (!held->client->is_silent && conflict_anywhere(held, want))
+            return held;
+    return blocker;
+}
+
 static void tell_locked(struct locks *locks, const struct held *want, const struct held *blocker)
 {
+    blocker = blocker ? plainest_blocker(want, blocker) : NULL;
     held_lock(blocker ? blocker : want, want->out);
-    if (!blocker)
-        want->out->type = RANGE_UNLOCK;
+    want->out->type = blocker ? mapped_shown_type_locked(blocker, want) : RANGE_UNLOCK;
     if (!blocker && displaces_silent(locks, want))
         take_from_silent_locked(locks, want->inode, want);
 }
@@ -630,6 +645,7 @@ static bool grant_locked(struct locks *locks, struct locks_inode *li, struct hel
     bool makes_room = take_from_silent_locked(locks, li, want);
     if (held_is_range(want)) {
         proxied_granted_locked(locks, want);
+        mapped_note_grant_locked(want);
         return posix_apply_locked(li, want) || makes_room;
     }
     held_grant_locked(want);
@@ -667,7 +683,8 @@ static enum outcome settle_locked(struct locks *locks, struct locks_inode *li, s
     if (want->mode == HELD_TEST) {
         tell_locked(locks, want, blocker);
         held_decide_locked(locks, want, 0);
-    } else if (verdict == IS_FREE && want->mode == HELD_WAIT && handover_is_missed(want)) {
+    } else if (verdict == IS_FREE && ((want->mode == HELD_WAIT && handover_is_missed(want)) ||
+                                      mapped_would_mislead_locked(want))) {
         held_decide_locked(locks, want, -ENOLCK);
     } else if (verdict == IS_FREE) {
         unqueue_locked(locks, want, 0);
@@ -903,6 +920,8 @@ static int take_locked(struct locks *locks, struct held *want, struct wait *wait
         held_free(want);
         return 0;
     }
+    if (verdict == IS_FREE && mapped_would_mislead_locked(want))
+        return -ENOLCK;
     if (verdict == IS_FREE) {
         struct locks_inode *li = want->inode;
         struct room all = room_of(want);

@@ -537,6 +537,7 @@ static void locks_client_gone(struct xlator *xl, struct client *client)
     client_yields_locked(locks, lc);
     while ((held = TAILQ_FIRST(&lc->all)) != NULL) {
         proxied_orphan_locked(locks, held);
+        mapped_note_loss_locked(held);
         held_drop_locked(held);
     }
     postponed_settle_locked(locks);

@@ -119,7 +119,8 @@ struct locks_inode { /* in the inode's slot; every lock, held or waited for, ref
     struct domain *domains;
     uint32_t domain_count;
     bool is_mixed;   /* somebody vague locked it */
-    bool is_mapped;  /* see mapped.c, as the next */
+    bool is_mapped;  /* see mapped.c, as the next two */
+    bool is_abandoned;
     uint64_t next_log_ns;
     uint64_t search; /* the latest look at all waiters that met it */
     int deciding;    /* wide.c: requests that are neither answered nor queued yet */
@@ -270,6 +271,13 @@ bool held_is_mark(const struct held *held) nowait;
 bool mapped_excludes(const struct held *held, const struct held *want) nowait;
 void mapped_note_refusal_locked(struct locks *locks, const struct held *blocker,
                                 const struct held *want) nowait;
+/* The type of the lock that a test finds. */
+uint32_t mapped_shown_type_locked(const struct held *blocker, const struct held *want) nowait;
+/* Before a granted lock ends without an unlock, and before one is granted. */
+void mapped_note_loss_locked(const struct held *held) nowait;
+void mapped_note_grant_locked(const struct held *want) nowait;
+/* Whether want, which is free, must be refused because its program would use lost memory. */
+bool mapped_would_mislead_locked(const struct held *want) nowait;
 void mapped_note_release(struct xlator *xl, const struct fd *fd) nowait;
 
 /* contention.c: queues a notice for the holder; sends and frees a list of them. */

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
+#include "fop/mapping_mark.h"
 #include "xlators/mount/fuse/crash/notes.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 
@@ -40,6 +41,8 @@ static void counts_add(struct crash_inode *file, const struct range_lock *lock, 
     file->fcntl_range_count += (uint32_t)change;
     if (lock->type == F_WRLCK)
         file->write_range_count += (uint32_t)change;
+    if (is_in_use_lock(lock->type == F_RDLCK, lock->start, lock->end))
+        file->in_use_count += (uint32_t)change;
 }
 
 /* Without memory, the handle counts as locked until it is closed, and fails in a crash. */
@@ -90,8 +93,11 @@ static void noted_shrink(struct crash_inode *file, struct noted_lock *noted,
 {
     lock_index_remove(&file->ranges, &noted->node);
     lock_index_add(&file->ranges, &noted->node, group_of(&noted->lock), range);
+    const struct range_lock before = noted->lock;
     noted->lock.start = range.start;
     noted->lock.end = range.end;
+    counts_add(file, &noted->lock, 1);
+    counts_add(file, &before, -1);
     if (!noted->record)
         return;
     noted->record->lock.start = range.start;

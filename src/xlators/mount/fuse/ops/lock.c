@@ -11,8 +11,10 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
+#include "core/env.h"
 #include "fop/lock_keys.h"
 #include "fop/mapping_mark.h"
+#include "graph/gate.h"
 #include "graph/handover/codec.h"
 #include "xlators/mount/fuse/crash/fence.h"
 #include "xlators/mount/fuse/crash/former_holders.h"
@@ -146,7 +148,7 @@ void lock_mark_if_mapped(struct fuse *fuse, struct handle *handle)
     const struct range_lock mark = {
         .owner = mapping_mark_owner((uint32_t)(handle->id ^ handle->id >> 32)),
         .start = MAPPING_MARK_START,
-        .end = MAPPING_MARK_START,
+        .end = MAPPING_MARK_END,
         .type = F_RDLCK,
         .pid = handle->crash.locker,
         .is_flock = true,
@@ -298,7 +300,70 @@ static int lock_request(struct request *req, struct handle *handle, uint32_t cmd
     return lock_do(req->fuse, &req->call, handle->fd, cmd, lock, NULL);
 }
 
-int setlk_run(struct request *req)
+/* --- turns at shared memory ----------------------------------------------------------------------
+ * SQLite and LMDB begin with a lock of one byte, for which they do not wait. If another mount is
+ * using their memory, the request waits for this mount's turn. A write lock is then tried again. A
+ * read lock is refused, so that its program finds out again whether it is the first. */
+
+#define TURN_KEPT_NS (400 * NS_PER_MS) /* SQLite pauses for less between its tries */
+#define TURN_POLL_NS (2 * NS_PER_MS)
+
+static int turn_do(struct request *req, struct call *call, uint32_t cmd, uint64_t owner,
+                   uint32_t type, struct lock *ret_found)
+{
+    const struct fuse_lk_in *in = request_in(req);
+    const struct range_lock turn = { owner, MAPPING_TURN_BYTE, MAPPING_TURN_BYTE, type,
+                                     .pid = (int32_t)in->lk.pid };
+
+    return lock_do(req->fuse, call, handle_of(in->fh)->fd, cmd, &turn, ret_found);
+}
+
+/* On any other file, no read lock is in the way of another. */
+static bool is_used_elsewhere(struct request *req, const struct handle *handle,
+                              const struct range_lock *lock)
+{
+    struct lock found = { 0 };
+
+    if (lock->is_flock || lock->start != lock->end || !handle->inode_state ||
+        (handle->fd->flags & O_ACCMODE) != O_RDWR || handle->inode_state->crash.fcntl_range_count ||
+        turn_do(req, &req->call, LK_GET, lock->owner, F_RDLCK, &found) < 0)
+        return false;
+    return found.type == F_RDLCK;
+}
+
+/* The program waits, so that the bricks see a deadlock. The request then holds the turn, because
+ * the program's close would end it. An edit of the graph or a hand-over ends the wait early. */
+static bool turn_take(struct request *req, const struct range_lock *lock)
+{
+    struct graph *graph = req->fuse->xl->graph;
+    struct call call = req->call;
+    struct gate_wait wait;
+
+    gate_wait_begin(&wait, graph, &req->cancel);
+    int ret = gate_is_shut(graph) ? -EAGAIN
+                                  : turn_do(req, &call, LK_SET_WAIT, lock->owner, F_RDLCK, NULL);
+    gate_wait_end(&wait);
+    call.cancel = NULL;
+    if (ret < 0)
+        return false;
+    ret = turn_do(req, &call, LK_SET, req->in.unique, F_RDLCK, NULL);
+    (void)turn_do(req, &call, LK_SET, lock->owner, F_UNLCK, NULL); /* or it ends with the file */
+    return ret >= 0;
+}
+
+static void turn_end(struct request *req, const struct handle *handle)
+{
+    const uint64_t until_ns = env_now_ns() + TURN_KEPT_NS;
+
+    while (handle->inode_state->crash.fcntl_range_count == 0 && env_now_ns() < until_ns &&
+           !gate_is_shut(req->fuse->xl->graph))
+        env_sleep(TURN_POLL_NS);
+    (void)turn_do(req, &(struct call){ 0 }, LK_SET, req->in.unique, F_UNLCK, NULL);
+}
+
+/* --- SETLK, SETLKW ---------------------------------------------------------------------------- */
+
+static int setlk_answer(struct request *req)
 {
     const struct fuse_lk_in *in = request_in(req);
     const uint32_t cmd = request_is(req, OP_SIGNALS) && in->lk.type != F_UNLCK ? LK_SET_WAIT
@@ -340,6 +405,24 @@ int setlk_run(struct request *req)
     ret = request_reply(req, NULL, 0);
     if (ret < 0 && lock.type != F_UNLCK)
         lock_left(req, handle);
+    return ret;
+}
+
+int setlk_run(struct request *req)
+{
+    const struct fuse_lk_in *in = request_in(req);
+    const struct handle *handle = handle_of(in->fh);
+    const struct range_lock lock = lock_read(in);
+    int ret = setlk_answer(req);
+
+    if (ret != -EAGAIN || request_is(req, OP_SIGNALS) || !is_used_elsewhere(req, handle, &lock) ||
+        !turn_take(req, &lock))
+        return ret;
+    if (lock.type == F_WRLCK)
+        ret = setlk_answer(req);
+    if (!req->replied)
+        request_fail(req, ret);
+    turn_end(req, handle);
     return ret;
 }
 

@@ -52,11 +52,12 @@ void shared_memory_lock_begin(const struct request *req, struct handle *handle, 
         look(req, handle);
 }
 
-/* The next mount that gets a lock must find this one's stores. */
+/* The next mount that gets a lock must find this one's stores. None can before the in-use lock
+ * has gone. */
 void shared_memory_unlock(struct fuse *fuse, const struct handle *handle)
 {
     if (handle->pages.file && handle->pages.file->shared_memory.is_mapped &&
-        handle->inode_state->crash.fcntl_range_count == 0 && !handle->inode_state->pages.backing_id)
+        handle->inode_state->crash.in_use_count == 0 && !handle->inode_state->pages.backing_id)
         kernel_forget_range(fuse, handle->fd->inode, 0, 0);
 }
 
@@ -81,7 +82,7 @@ bool shared_memory_is_exclusive(const struct handle *handle)
 {
     const struct pages *pages = handle->pages.file;
 
-    return pages->shared_memory.marks > 0 && handle->inode_state->crash.fcntl_range_count > 0 &&
+    return pages->shared_memory.marks > 0 && handle->inode_state->crash.in_use_count > 0 &&
            pages->shared_memory.current_notices == pages->watch.notices;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* Files that programs both map and lock, as SQLite in WAL mode and LMDB do. Such programs expect to
  * see each other's stores at once, which holds only within a mount. So the mount marks the file
- * (fop/mapping_mark.h), and the bricks then give fcntl locks on it to one mount at a time.
+ * (fop/mapping_mark.h), and the bricks then keep other mounts out (features/locks/mapped.c).
  *
  * FUSE is not told of mmap. The mount looks for one before a program gives up a write lock, because
  * others may then rely on what it has stored. A write-back proves one too. */

@@ -42,8 +42,8 @@ struct crash_inode {
     transient struct lock_index ranges;      /* handed over with their handles */
     transient _Atomic uint32_t change_count; /* see unsynced.h, as the next */
     transient _Atomic uint64_t inherited_stamp;
-    /* Of the ranges: those of fcntl, and their write locks. */
-    transient _Atomic uint32_t fcntl_range_count, write_range_count;
+    /* Of the ranges: those of fcntl, their write locks, and in-use locks (fop/mapping_mark.h). */
+    transient _Atomic uint32_t fcntl_range_count, write_range_count, in_use_count;
 };
 
 struct crash_handle {
