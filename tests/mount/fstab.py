@@ -104,6 +104,23 @@ def an_ending_mount_leaves_its_successor_alone(test, target):
     test.run(["umount", target])
 
 
+def a_plain_umount_calls_the_helper(test, target):
+    helper, called = "/sbin/umount.fuse.glusterfs", test.fresh_dir("helper") + "/called"
+    harness.write_text(helper, f'#!/bin/sh\ntouch {called}\n'
+                       f'exec sh {TESTS}/../scripts/umount.fuse.glusterfs "$@"\n')
+    os.chmod(helper, 0o755)
+    tag = "x-systemd.after=network.target"
+    for options, most_left in (["rw"], 0), (["_netdev", tag], 0), ([tag], 1), ([tag], 1):
+        test.run(["mount", "-t", "glusterfs", "-o", ",".join(options), "srv:/v", target])
+        shown = test.run(["findmnt", "--mtab", "-nro", "OPTIONS", target]).text.strip().split(",")
+        test.check(set(options) <= set(shown), f"{options} are among {shown}")
+        test.run(["umount", target])
+        test.equal(harness.errno_of(os.unlink, called), 0, f"the helper has run with {options}")
+        with open("/run/mount/utab", encoding="utf-8") as utab:
+            test.check(utab.read().count(target + " ") <= most_left, "no entries pile up")
+    os.unlink(helper)
+
+
 def the_callers_environment_changes_nothing(test, target):
     env = {"PATH": "/nowhere", "SHELLOPTS": "errexit:nounset", "BASH_FUNC_id%%": "() { exit 1; }",
            "BASH_FUNC_dirname%%": "() { echo /; }"}
@@ -247,6 +264,7 @@ def story(test):
                  remount_names_only_options_that_differ, mount_replaces_a_dead_mount,
                  it_detaches_no_mount_below_that, fuseblk_keeps_the_source_and_netdev,
                  fuseblk_needs_no_node_of_its_device, an_ending_mount_leaves_its_successor_alone,
+                 a_plain_umount_calls_the_helper,
                  the_callers_environment_changes_nothing,
                  the_oom_score_is_lowered_unless_it_was_chosen, a_user_mounts_and_unmounts):
         with test.step(case.__name__, limit=300):
