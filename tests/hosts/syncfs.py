@@ -26,7 +26,8 @@ class Scene:
         self.clinic, self.test, self.files = clinic, clinic.test, {}
         self.disks = clinic.disks[:int(layout.split()[1])]
         name = os.path.basename(self.test.fresh_dir("brick"))
-        clinic.create("v", layout, options, [disk.brick(name) for disk in self.disks])
+        self.bricks = [disk.brick(name) for disk in self.disks]
+        clinic.create("v", layout, options, self.bricks)
         self.mount = clinic.pool.mount("v", on=on,
                                        args=[*["--fuseblk"] * (fuseblk and HAS_FUSEBLK), *args])
         self.root = pathlib.Path(self.mount.dir)
@@ -86,6 +87,21 @@ def mappings_survive(test, clinic):
             memory[:] = scene.files["mapped"] = os.urandom(1 << 20)
             test.equal(syncfs(scene.mount), 0, "the sync")
         scene.check_after_cut(memory)
+
+
+def a_sync_request_writes_mappings_back(test, clinic):
+    """An fsync of .meta runs as SYNCFS does, but the kernel's flusher cannot come first."""
+    scene = Scene(clinic, "distribute 1", fuseblk=True)
+    (scene.root / "mapped").write_bytes(bytes(1 << 20))
+    with open(scene.root / "mapped", "r+b") as file:
+        memory = mmap.mmap(file.fileno(), 0)
+    meta = os.open(scene.root / ".meta", os.O_RDONLY)
+    memory[:] = scene.files["mapped"] = os.urandom(1 << 20)
+    os.fsync(meta)
+    stored = pathlib.Path(scene.bricks[0].path, "mapped").read_bytes()
+    test.check(stored == scene.files["mapped"], "the brick has the stores")
+    os.close(meta)
+    scene.check_after_cut(memory)
 
 
 def evicted_and_older_files_survive(test, clinic):
@@ -187,7 +203,7 @@ def main(test):
     clinic = clinics.Clinic(test)
     clinic.disks = [power.Disk(server) for server in clinic.pool.servers]
     clinic.run_cases([closed_and_open_files_survive, evicted_and_older_files_survive,
-                      mappings_survive, our_own_command_syncs,
+                      mappings_survive, a_sync_request_writes_mappings_back, our_own_command_syncs,
                       an_unmount_syncs, a_loss_is_reported_to_syncfs_and_to_fsync,
                       a_sync_needs_the_bricks_that_a_write_needs, restricted_mounts_can_sync,
                       the_helper_is_silent_for_a_glusterfs_mount])

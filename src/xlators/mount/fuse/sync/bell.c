@@ -297,13 +297,15 @@ unsigned bell_request_begin(const struct request *req)
 
     if (bell->state == BELL_STARTING && awaits_start(req, is_change))
         start_await(req);
-    if (bell->state == BELL_OFF || !is_change)
+    if (!is_change)
         return 0;
-    bell_change_begin(req->fuse);
+    const unsigned counted = bell->state == BELL_OFF ? 0 : COUNTED_CHANGE;
+    if (counted)
+        bell_change_begin(req->fuse);
     if (req->in.opcode != FUSE_WRITE || !(in->write_flags & FUSE_WRITE_CACHE))
-        return COUNTED_CHANGE;
+        return counted;
     bell->write_backs++;
-    return COUNTED_CHANGE | COUNTED_WRITE_BACK;
+    return counted | COUNTED_WRITE_BACK;
 }
 
 void bell_request_end(struct fuse *fuse, unsigned counted)

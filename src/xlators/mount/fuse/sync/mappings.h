@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* A sync may ring the bell before it comes to the pages that mappings have changed. */
+/* A sync may ring the bell, or send SYNCFS, before it comes to the pages that mappings have
+ * changed. */
 #pragma once
 
 #include "xlators/mount/fuse/state/state.h"

@@ -20,6 +20,7 @@
 #include "xlators/mount/fuse/pages/pages.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 #include "xlators/mount/fuse/sync/changes.h"
+#include "xlators/mount/fuse/sync/mappings.h"
 
 #define SENT_NS (10 * NS_PER_S) /* by then, no translator holds a change to a closed file */
 
@@ -339,6 +340,7 @@ static int failure_log(const struct fuse *fuse, int ret)
 int syncfs_run(struct request *req)
 {
     graph_leave(req->fuse->xl->graph);
+    mappings_write_back(req->fuse);
     const int ret = mount_sync(req->fuse, req, 0, NULL);
     graph_enter(req->fuse->xl->graph);
     return failure_log(req->fuse, ret) ?: request_reply(req, NULL, 0);
