@@ -111,16 +111,12 @@ def a_listing_of_new_files_brings_their_acls(test, volume):
                "ls -l on the mount that has made them")
 
 
-def the_kernel_caches_only_names_that_are_missed_often(test, volume):
-    """A cached one would hold up another mount that creates it at the same time as this one."""
+def the_kernel_caches_no_missing_name(test, volume):
+    """It could not forget one while a mkdir of its own has the directory's lock. Three mounts that
+    make one directory would then miss each other's files for a second."""
     mount = volume.mount()
-
-    def look_up(names):
-        return lambda: [(mount.path / name).exists() for name in names]
-
-    count = kernel_requests(mount, look_up(str(number // 3) for number in range(3 * FILES)))
-    test.check(count > 3 * FILES - FEW, f"the first two misses are not cached: {count} requests")
-    check_cost(test, kernel_requests, mount, look_up(["often"] * FILES), FEW, "later ones are")
+    count = kernel_requests(mount, lambda: [(mount.path / "often").exists() for _ in range(FILES)])
+    test.check(count > FILES - FEW, f"each lookup reaches the mount: {count} requests")
 
 
 def a_direct_read_of_a_locked_file_is_one_request(test, volume):
@@ -301,7 +297,7 @@ support.main([
     a_listing_answers_the_stats_that_follow,
     a_listing_of_several_pages_leaves_the_kernel_nothing_to_ask,
     a_listing_of_new_files_brings_their_acls,
-    the_kernel_caches_only_names_that_are_missed_often,
+    the_kernel_caches_no_missing_name,
     a_direct_read_of_a_locked_file_is_one_request,
     libgfapi_without_caches_needs_no_check_for_each_read,
     options_switch_the_caches,

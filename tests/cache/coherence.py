@@ -113,7 +113,7 @@ def names_in_the_kernel_are_recalled(test, volume):
         (mine / "sub").mkdir(parents=True)
         (mine / "old").write_text("old")
         names = ("old", "new", "sub", "moved")
-        for _ in range(3):      # until the kernel caches the missing ones too
+        for _ in range(3):
             before = [(theirs / name).exists() for name in names]
         (mine / "old").rename(mine / "new")
         (mine / "sub").rename(mine / "moved")

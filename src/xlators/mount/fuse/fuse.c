@@ -322,7 +322,6 @@ static int fuse_init(struct xlator *xl)
     fuse->token |= 1; /* 0 means none */
     fuse->pages.is_sole_writer = option_set_get(&xl->options, "fopen-keep-cache") &&
                            !fuse->options.auto_invalidation;
-    fuse->coherence.has_negative_timeout = option_set_get(&xl->options, "negative-timeout");
     pthread_mutex_init(&fuse->mutex, NULL);
     fcond_init(&fuse->changed);
     fcond_init(&fuse->ending);

@@ -13,12 +13,9 @@
 #define SLOW_CHANGE_NS (CACHE_KERNEL_NS / 2)
 #define RETRY_NS (200 * NS_PER_US)
 #define SUSPENSION_NS (5 * NS_PER_S)
-#define MISS_MEMORY_NS (5 * NS_PER_S)
 
 enum {
-    TICK_SHIFT = 24,
-    MISSES_UNCACHED = 2, /* a program's test for the name, and the kernel's before it creates it */
-    MISS_COUNT_MASK = 3,
+    TICK_SHIFT = 24
 };
 
 static uint32_t tick_of(uint64_t ns)
@@ -130,19 +127,6 @@ double coherence_attr_timeout(const struct request *req, const gfid_t *gfid)
                                                                  : timeout_s;
 }
 
-/* Counts the miss. If the kernel cached a name that this mount is about to create, another mount
- * that creates it first would have to wait for the entry to expire. */
-static bool is_missed_often(struct fuse *fuse, const gfid_t *dir, const char *name, uint64_t now_ns)
-{
-    _Atomic uint32_t *slot = &fuse->coherence.misses[cache_name_hash(dir, name) % COHERENCE_NAMES];
-    const uint32_t stored = *slot;
-    const uint32_t count = now_ns < time_of(stored, now_ns) ? stored & MISS_COUNT_MASK : 0;
-
-    *slot = (tick_of(now_ns + MISS_MEMORY_NS) & ~(uint32_t)MISS_COUNT_MASK) |
-            (count + (count < MISSES_UNCACHED));
-    return count == MISSES_UNCACHED;
-}
-
 /* Otherwise each of the mounts would stall once. */
 void coherence_note_change(const struct request *req)
 {
@@ -170,14 +154,11 @@ double coherence_name_timeout(const struct request *req, const char *name, uint3
     double timeout_s = is_missing ? options->negative_timeout : options->entry_timeout;
     uint64_t until_ns = req->cover.name_until_ns, now_ns = env_now_ns();
 
-    if (!name || !is_leased(req, until_ns))
+    /* By default a missing name gets none. Whoever creates it might have to wait for the entry to
+     * expire, while a third mount already works in the new directory. */
+    if (!name || !is_leased(req, until_ns) || (is_missing && timeout_s <= 0))
         return timeout_s;
     const gfid_t *dir = &request_inode(req)->gfid;
-    if (is_missing && !fuse->coherence.has_negative_timeout) {
-        if (!is_missed_often(fuse, dir, name, now_ns))
-            return 0;
-        timeout_s = MIN(options->entry_timeout, (double)CACHE_KERNEL_NS / NS_PER_S);
-    }
     coherence_note_change(req);
     const bool is_wary = S_ISDIR(mode) ? has_just_stalled(fuse, now_ns)
                                        : now_ns < fuse->coherence.wary_until_ns;

@@ -26,13 +26,11 @@ struct coherence { /* the tables are indexed by hash, and hold env's clock in 2^
     _Atomic uint64_t stalls, stall_end_ns; /* waits for a name to expire */
     _Atomic uint64_t wary_until_ns, name_recalled_ns;
     _Atomic uint32_t name_expiry[2][COHERENCE_NAMES]; /* [1]: of missing names */
-    _Atomic uint32_t misses[COHERENCE_NAMES];         /* the lowest two bits are their count */
     _Atomic uint32_t dir_expiry[COHERENCE_DIRS];      /* the latest of their names */
     _Atomic uint32_t missing_expiry[COHERENCE_DIRS];  /* the same of their missing names */
     _Atomic uint32_t contended_until[COHERENCE_DIRS];
     _Atomic uint32_t recalled_until[COHERENCE_DIRS]; /* of files */
     struct suspension suspensions[COHERENCE_DIRS];
-    bool has_negative_timeout; /* the option is given */
 };
 
 struct retry { /* of a thread whose request has failed with ESTALE; under fuse->mutex */
