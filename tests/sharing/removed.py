@@ -4,10 +4,12 @@
 import contextlib
 import ctypes
 import errno
+import glob
 import os
 import random
 import shutil
 import stat
+import subprocess
 
 import workers
 import harness
@@ -94,6 +96,27 @@ def a_rename_in_a_moved_directory_changes_both_names(test, volume):
         test.equal(new.read_text(), "inside" if leaves else "outside", "the renamed file")
 
 
+def a_bound_file_keeps_its_contents(test, volume):
+    """Each is bound in a mount namespace of its own, as for a container."""
+    top, containers = volume.mount().path, []
+    for name in "replaced", "also removed":
+        (top / name).write_text("former")
+        containers.append(subprocess.Popen(
+            ["unshare", "--mount", "sh", "-ec",
+             'touch "$1"; mount --bind "$0" "$1"; echo; read -r _; cat "$1"; stat -c " %s" "$1"',
+             top / name, test.fresh_dir("container") + "/bound"],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+        containers[-1].stdout.readline()
+    (top / "draft").write_text("edited")
+    (top / "draft").rename(top / "replaced")
+    (top / "also removed").unlink()
+    test.equal([one.communicate("\n")[0] for one in containers], ["former 6\n"] * 2, "they read")
+    test.equal((top / "replaced").read_text(), "edited", "the name")
+    test.await_true(lambda: not any(glob.glob(brick.path + "/.glusterfs/unlink/????????-*")
+                                    for brick in volume.bricks),
+                    "the bricks delete the files when the containers have ended")
+
+
 def replace(top, number, _):
     (top / f"new{number}").write_bytes(b"new")
     (top / f"new{number}").replace(top / "file")
@@ -178,4 +201,4 @@ workers.main([a_pruned_cache_gives_no_estale, a_name_is_made_in_the_directory_th
               a_rename_in_a_moved_directory_changes_both_names, a_replaced_name_is_never_missing,
               a_file_that_another_mount_appends_to_can_be_linked, what_is_in_use_answers_fstat,
               a_removed_working_directory_is_empty,
-              the_listing_of_a_removed_directory_ends], __doc__)
+              a_bound_file_keeps_its_contents, the_listing_of_a_removed_directory_ends], __doc__)

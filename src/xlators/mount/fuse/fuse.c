@@ -24,6 +24,7 @@
 #include "xlators/mount/fuse/kernel/device.h"
 #include "xlators/mount/fuse/kernel/traffic.h"
 #include "xlators/mount/fuse/names/alias.h"
+#include "xlators/mount/fuse/names/bound.h"
 #include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/names/replaced.h"
 #include "xlators/mount/fuse/ops/ops.h"
@@ -241,6 +242,7 @@ static void fuse_release_all(struct fuse *fuse)
         handle_free(fuse, handle);
     }
     inode_table_each(fuse->xl->graph->inodes, lookups_forget, NULL);
+    bound_release(fuse);
     aliases_drop(fuse);
     inode_unref(TAKE(fuse->root));
     tree_fini(&fuse->tree);
@@ -335,6 +337,7 @@ static int fuse_init(struct xlator *xl)
     tree_init(&fuse->tree);
     lock_doubts_init(fuse);
     fmutex_init(&fuse->changes.syncing);
+    fmutex_init(&fuse->names.bound.reading);
     bell_init(fuse);
     fmutex_init(&fuse->pages.lock_files.mutex);
     fuse->pages.copies = copy_store_new();
@@ -357,6 +360,8 @@ static void fuse_fini(struct xlator *xl)
     if (fuse->crash.owner_fd >= 0)
         env_close(fuse->crash.owner_fd);
     fmutex_fini(&fuse->changes.syncing);
+    fmutex_fini(&fuse->names.bound.reading);
+    map_clear(&fuse->names.bound.names, NULL);
     bell_fini(fuse);
     fmutex_fini(&fuse->pages.lock_files.mutex);
     copy_store_unref(fuse->pages.copies);

@@ -5,6 +5,7 @@
 
 #include "core/env.h"
 #include "xlators/mount/fuse/crash/lock_doubts.h"
+#include "xlators/mount/fuse/names/bound.h"
 #include "xlators/mount/fuse/names/limit.h"
 #include "xlators/mount/fuse/names/replaced.h"
 #include "xlators/mount/fuse/ops/ops.h"
@@ -72,6 +73,7 @@ static uint64_t threads_forget(struct fuse *fuse)
 {
     thread_cache_empty(&fuse->threads);
     replaced_expire(fuse);
+    bound_release(fuse);
     return 2 * NS_PER_S;
 }
 

@@ -8,6 +8,7 @@
 
 #include "fop/rename_flags.h"
 #include "xlators/mount/fuse/callers/caller_syscall.h"
+#include "xlators/mount/fuse/names/bound.h"
 #include "xlators/mount/fuse/names/coherence.h"
 #include "xlators/mount/fuse/names/export.h"
 #include "xlators/mount/fuse/names/mount_points.h"
@@ -357,6 +358,7 @@ int unlink_run(struct request *req)
         return ret;
 
     struct unlink_reply out = {};
+    bound_keep(req, args.parent, args.name);
     ret = fop_unlink(fuse_child(req->fuse), &req->call, &args, &out);
     unlink_reply_fini(&out);
     return ret < 0 ? ret : request_reply(req, NULL, 0);
@@ -393,6 +395,8 @@ static int rename_do(struct request *req, uint64_t newdir, size_t offset, uint32
         return ret;
 
     struct rename_reply out = {};
+    if (!brick_flags)
+        bound_keep(req, args.newparent, args.newname);
     coherence_note_rename(req->fuse, &args, flags & RENAME_EXCHANGE);
     ret = flags & RENAME_WHITEOUT ? whiteout_rename(req, &args)
                                   : fop_rename(fuse_child(req->fuse), &req->call, &args, &out);

@@ -98,6 +98,9 @@ struct fd *handle_fd_of(struct fuse *fuse, const struct inode *inode)
     TAILQ_FOREACH(handle, &fuse->handles, link)
     if (handle->fd->inode == inode && !handle->crash.is_lost)
         return fd_ref(handle->fd);
+    for (const struct bound_file *kept = fuse->names.bound.files; kept; kept = kept->next)
+        if (kept->fd->inode == inode)
+            return fd_ref(kept->fd);
     return NULL;
 }
 

@@ -5,6 +5,8 @@
 #include <pthread.h>
 #include <sys/queue.h>
 
+#include "core/map.h"
+#include "core/sync.h"
 #include "fop/iatt.h"
 #include "xlators/mount/fuse/state/ids.h"
 
@@ -55,7 +57,20 @@ struct replaced {
     gfid_t refused;    /* the file of its first try, until it looks a name up */
 };
 
+struct bound_file { /* see bound.h, as the next */
+    struct fd *fd;
+    struct bound_file *next;
+};
+
+struct bound_files {
+    struct fmutex reading; /* over the next two */
+    struct map names;
+    uint64_t valid_until_ns;
+    struct bound_file *files; /* under handles_mutex */
+};
+
 struct names_mount {
+    transient struct bound_files bound;
     _Atomic uint32_t parents_epoch; /* see names_inode */
     transient pthread_mutex_t aliases_mutex;
     void *aliases; /* see alias.h; under it, as the next */
