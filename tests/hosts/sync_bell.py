@@ -2,7 +2,9 @@
 # SPDX-License-Identifier: LGPL-2.1-or-later
 """sync and syncfs reach an ordinary mount: after a hand-over or crash, and when things go wrong."""
 import ctypes
+import mmap
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -127,6 +129,26 @@ def an_unmount_ends_a_running_arming(test, clinic):
     clinic.delete("v")
 
 
+def a_sync_writes_a_mapping_in_large_requests(test, clinic):
+    def counter(name):
+        return int(re.search(rf"^{name}=(\d+)$", mount.statedump(), re.M)[1])
+
+    clinic.create("v", "distribute 1")
+    mount, pages = clinic.pool.mount("v"), 8192
+    with open(mount.dir + "/mapped", "w+b") as file:
+        file.truncate(pages * mmap.PAGESIZE)
+        with mmap.mmap(file.fileno(), 0) as memory:
+            memory[0] = 1
+            memory.flush()      # the file has a new mtime
+            memory[:] = data = os.urandom(len(memory))
+            test.equal(harness.syncfs(mount), 0, "the sync")
+            test.check(counter("bytes_written") >= len(data), "it has written all pages")
+            test.check(counter("requests") < pages // 2, "not one by one")
+            before = counter("bytes_read")
+            test.check(memory[:] == data and counter("bytes_read") == before, "they stay cached")
+    clinic.delete("v", mount)
+
+
 def a_stopped_mount_does_not_block_sync(test, clinic):
     clinic.create("v", "distribute 1")
     mount = moving.Mount(clinic.pool)
@@ -147,6 +169,7 @@ def main(test):
                                     a_mount_that_has_left_its_path_syncs_by_the_clock,
                                     an_unmount_ends_the_process_on_a_host_with_few_mounts,
                                     an_unmount_ends_a_running_arming,
+                                    a_sync_writes_a_mapping_in_large_requests,
                                     a_stopped_mount_does_not_block_sync])
 
 

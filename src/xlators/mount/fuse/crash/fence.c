@@ -47,11 +47,9 @@ struct announcement {
 static void announce_hop(void *arg)
 {
     struct announcement *job = arg;
-    uint32_t generation;
-
-    memcpy(&generation, &job->inode->gfid, sizeof(generation)); /* as in entry_out_fill */
     const struct own_mount own = fuse_own_mount(job->fuse);
-    job->ret = mount_stat_node(&own, inode_nodeid(job->inode), generation);
+
+    job->ret = mount_stat_node(&own, inode_nodeid(job->inode), gfid_generation(&job->inode->gfid));
 }
 
 void fence_announce(struct fuse *fuse, struct inode *inode)

@@ -33,6 +33,8 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "xlators/mount/fuse/host/mount.h"
+
 #define NAME "fuse-sync"
 
 enum {
@@ -277,6 +279,19 @@ static int alarm_raise(const struct holder *holder, uint32_t number)
     return ret;
 }
 
+/* The mount answers this open by itself (sync/bell_files.c). */
+static int pages_write_back(const struct holder *holder, const struct holder_command *command)
+{
+    AUTO_FD fd = mount_open_node(holder->directory, command->nodeid, command->number, O_RDONLY);
+
+    if (fd < 0)
+        return fd;
+    (void)sync_file_range(fd, 0, 0,
+                          SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
+                              SYNC_FILE_RANGE_WAIT_AFTER); /* the mount sees a failure */
+    return 0;
+}
+
 static void *test_run(void *arg)
 {
     const struct holder *holder = arg;
@@ -336,6 +351,8 @@ static void command_run(struct holder *holder, const struct holder_command *comm
         reply(alarm_raise(holder, command->number));
     else if (command->verb == HOLDER_TEST)
         reply(holder_thread_start(test_run, holder));
+    else if (command->verb == HOLDER_WRITE_BACK)
+        reply(pages_write_back(holder, command));
     else
         file_drop(holder, command->number);
 }

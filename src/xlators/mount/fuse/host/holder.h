@@ -42,11 +42,13 @@ enum holder_verb {
     HOLDER_ALARM,
     HOLDER_TEST, /* calls syncfs after its reply */
     HOLDER_DROP, /* has no reply */
+    HOLDER_WRITE_BACK,
 };
 
 struct holder_command {
     uint32_t verb;
-    uint32_t number; /* the file's name */
+    uint32_t number; /* the file's name; or for a write-back, the generation of the next */
+    uint64_t nodeid;
 };
 
 /* Returns its process ID. It blocks. */

@@ -405,21 +405,30 @@ int mount_forget_unused(const struct own_mount *own)
     return child_await(child);
 }
 
+int mount_open_node(int directory, uint64_t nodeid, uint32_t generation, int flags)
+{
+    enum {
+        FUSE_HANDLE_TYPE = 0x81
+    };
+    const uint32_t handle[] = { 3 * sizeof(uint32_t), FUSE_HANDLE_TYPE, (uint32_t)(nodeid >> 32),
+                                (uint32_t)nodeid, generation };
+    const int fd = (int)syscall(SYS_open_by_handle_at, directory, handle, flags);
+
+    return fd < 0 ? -errno : fd;
+}
+
 /* After fork: system calls only. The kernel ignores attributes if a write has ended since it asked
  * for them. The first reply may take seconds, so further ones follow. */
 static _Noreturn void stat_in_child(const char *mountpoint, uint64_t nodeid, uint32_t generation)
 {
     enum {
-        FUSE_HANDLE_TYPE = 0x81,
-        STATS = 32,
+        STATS = 32
     };
-    const uint32_t handle[] = { 3 * sizeof(uint32_t), FUSE_HANDLE_TYPE, (uint32_t)(nodeid >> 32),
-                                (uint32_t)nodeid, generation };
     struct statx st;
 
     (void)close_range(STDERR_FILENO + 1, ~0U, 0);
     const int root = open(mountpoint, O_RDONLY | O_DIRECTORY);
-    const int fd = root < 0 ? -1 : (int)syscall(SYS_open_by_handle_at, root, handle, O_PATH);
+    const int fd = root < 0 ? -1 : mount_open_node(root, nodeid, generation, O_PATH);
     int ret = MIN(fd, 0);
     for (unsigned i = 0; ret == 0 && i < STATS; i++)
         ret = statx(fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_MODE, &st);

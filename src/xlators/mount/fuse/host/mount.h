@@ -55,6 +55,8 @@ must_check int mount_undo(const struct own_mount *own, bool force);
  * data is written back. */
 must_check int mount_forget_unused(const struct own_mount *own);
 
+/* Opens an inode that the kernel knows, given any open directory of its mount. Only root can. */
+must_check int mount_open_node(int directory, uint64_t nodeid, uint32_t generation, int flags);
 /* Makes the kernel fetch the attributes of an inode that it knows. Only root can. */
 must_check int mount_stat_node(const struct own_mount *own, uint64_t nodeid, uint32_t generation);
 

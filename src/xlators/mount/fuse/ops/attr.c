@@ -106,7 +106,7 @@ void entry_out_fill(const struct request *req, const char *name, uint64_t nodeid
 {
     *ret_entry = (struct fuse_entry_out){ .nodeid = nodeid };
     /* An address may serve again for another file: this tells file handles of the two apart. */
-    memcpy(&ret_entry->generation, &stat->gfid, sizeof(uint32_t));
+    ret_entry->generation = gfid_generation(&stat->gfid);
     const bool is_uncached = req->way || replaced_is_noted(req);
     timeout_fill(is_uncached ? 0 : coherence_name_timeout(req, name, stat->mode),
                  &ret_entry->entry_valid, &ret_entry->entry_valid_nsec);

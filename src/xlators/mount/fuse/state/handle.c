@@ -25,6 +25,14 @@ uint64_t inode_nodeid(const struct inode *inode)
     return inode->owns_key && key > FUSE_ROOT_ID ? key : ADDRESS_NODE | id_new(inode);
 }
 
+uint32_t gfid_generation(const gfid_t *gfid)
+{
+    uint32_t generation;
+
+    memcpy(&generation, gfid, sizeof(generation));
+    return generation;
+}
+
 struct inode *nodeid_inode(const struct fuse *fuse, uint64_t nodeid)
 {
     if (nodeid & ADDRESS_NODE)

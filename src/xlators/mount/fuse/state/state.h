@@ -257,6 +257,7 @@ void inode_lookups_add(struct inode *inode) nowait;
 void inode_lookups_drop(struct inode *inode, uint64_t count) nowait;
 /* The kernel's number for an inode, and back. */
 uint64_t inode_nodeid(const struct inode *inode) nowait;
+uint32_t gfid_generation(const gfid_t *gfid) nowait; /* tells file handles of one number apart */
 struct inode *nodeid_inode(const struct fuse *fuse, uint64_t nodeid) nowait;
 
 /* Whether the node ID stands for something. After a recovery not all of the kernel's do. */

@@ -82,28 +82,34 @@ static int message_send(const struct bell *bell, void *message, size_t bytes)
                : env_local_send(bell->channel, message, bytes, -1, env_now_ns() + COMMAND_LIMIT_NS);
 }
 
-static int message_call(const struct bell *bell, void *message, size_t bytes)
+static int reply_await(const struct bell *bell, uint64_t limit_ns)
 {
+    const int ret = env_poll(bell->channel, POLLIN, env_now_ns() + limit_ns);
     int32_t result;
-    int ret = message_send(bell, message, bytes);
 
-    if (ret >= 0)
-        ret = env_poll(bell->channel, POLLIN, env_now_ns() + COMMAND_LIMIT_NS);
     if (ret < 0)
         return ret;
     return env_read(bell->channel, &result, sizeof(result)) == sizeof(result) ? result : -EPIPE;
 }
 
+static int message_call(const struct bell *bell, void *message, size_t bytes)
+{
+    const int ret = message_send(bell, message, bytes);
+
+    return ret < 0 ? ret : reply_await(bell, COMMAND_LIMIT_NS);
+}
+
 static int command_call(const struct bell *bell, enum holder_verb verb, uint64_t nodeid)
 {
-    return message_call(bell, &(struct holder_command){ verb, (uint32_t)nodeid },
+    return message_call(bell, &(struct holder_command){ verb, .number = (uint32_t)nodeid },
                         sizeof(struct holder_command));
 }
 
 static void file_drop(const struct bell *bell, uint64_t nodeid)
 {
     if (bell_node_is_own(bell, nodeid)) /* the next command finds a failure */
-        (void)message_send(bell, &(struct holder_command){ HOLDER_DROP, (uint32_t)nodeid },
+        (void)message_send(bell,
+                           &(struct holder_command){ HOLDER_DROP, .number = (uint32_t)nodeid },
                            sizeof(struct holder_command));
 }
 
@@ -316,6 +322,27 @@ void bell_request_end(struct fuse *fuse, unsigned counted)
     }
     if (counted & COUNTED_CHANGE)
         bell_change_end(fuse);
+}
+
+/* Its WRITEs need no arming, because a file is open for writing. They may take any time. */
+int bell_write_back(struct fuse *fuse, const struct inode *inode)
+{
+    struct bell *bell = &fuse->bell;
+    struct holder_command command = { HOLDER_WRITE_BACK, gfid_generation(&inode->gfid),
+                                      inode_nodeid(inode) };
+
+    if (bell->state != BELL_WORKING)
+        return -ENOTCONN;
+    FLOCK(&bell->talking);
+    int ret = bell->is_covered ? message_send(bell, &command, sizeof(command)) : -ENOTCONN;
+    if (ret < 0)
+        return ret;
+    do
+        ret = reply_await(bell, NS_PER_S);
+    while (ret == -ETIMEDOUT && !fuse->stopping);
+    if (ret == -ETIMEDOUT)
+        holder_fail(fuse, ret, "it is being unmounted");
+    return ret;
 }
 
 /* --- rings ------------------------------------------------------------------------------------ */

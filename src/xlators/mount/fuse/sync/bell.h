@@ -25,6 +25,9 @@ void bell_change_end(struct fuse *fuse) nowait;
 unsigned bell_request_begin(const struct request *req);
 void bell_request_end(struct fuse *fuse, unsigned counted) nowait;
 
+/* Has the holder write the file's dirty pages back in large requests, and drop none. */
+must_check int bell_write_back(struct fuse *fuse, const struct inode *inode);
+
 /* --- for bell_files.c ------------------------------------------------------------------------- */
 
 /* The SETATTR may be answered when this returns. */

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "core/env.h"
+#include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/sync/bell.h"
 
 enum {
@@ -180,6 +181,50 @@ static bool looks_up_directory(const struct request *req)
     return strcmp(request_in(req), name) == 0;
 }
 
+/* The holder opens a file of the volume only to write its pages back, and gets no handle. */
+static int open_for_write_back_run(struct request *req)
+{
+    const struct fuse_open_out out = { .open_flags = FOPEN_KEEP_CACHE | OPEN_NO_FLUSH };
+
+    return request_reply(req, &out, sizeof(out));
+}
+
+/* For that open's permission check. Linux would drop the pages for a new mtime, but it stores no
+ * reply that an invalidation has overtaken. */
+static int getattr_for_write_back_run(struct request *req)
+{
+    const struct fuse_attr_out out = { .attr = { .mode = S_IFREG, .nlink = 1 } };
+    AUTO(inode) inode = inode_ref(request_inode(req));
+
+    return kernel_forget_attributes(req->fuse, inode) ? request_reply(req, &out, sizeof(out))
+                                                      : -ESTALE;
+}
+
+static bool is_holders_file(const struct request *req)
+{
+    if (!req->in.pid || req->in.pid != (uint32_t)req->fuse->bell.holder ||
+        nodeid_is_tree(req->in.nodeid) || nodeid_is_alias(req->in.nodeid))
+        return false;
+    const struct inode *inode = request_inode(req);
+    return inode && S_ISREG(inode->type);
+}
+
+static const struct operation *write_back_operation(const struct request *req)
+{
+    static const struct operation open = { "OPEN", open_for_write_back_run, 0, .flags = OP_EARLY },
+                                  getattr = { "GETATTR", getattr_for_write_back_run, 0,
+                                              .flags = OP_EARLY };
+    const uint32_t opcode = req->in.opcode;
+    const uint64_t *fh = request_in(req);
+
+    if ((opcode == FUSE_OPEN || opcode == FUSE_GETATTR) && is_holders_file(req))
+        return opcode == FUSE_OPEN ? &open : &getattr;
+    return (opcode == FUSE_FLUSH || opcode == FUSE_RELEASE) &&
+                   req->body_bytes >= req->kind->body_min && *fh == 0
+               ? &operations[opcode]
+               : NULL;
+}
+
 const struct operation *bell_operation(const struct request *req)
 {
     static const struct operation lookup = { "LOOKUP", directory_lookup_run, 2, .flags = OP_EARLY };
@@ -187,7 +232,7 @@ const struct operation *bell_operation(const struct request *req)
     const uint32_t opcode = req->in.opcode;
 
     if (!nodeid_is_bell(req->in.nodeid))
-        return looks_up_directory(req) ? &lookup : NULL;
+        return looks_up_directory(req) ? &lookup : write_back_operation(req);
     if (request_is(req, OP_INLINE))
         return req->kind;
     return opcode < ARRAY_SIZE(operations) && operations[opcode].name ? &operations[opcode]

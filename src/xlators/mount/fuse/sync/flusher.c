@@ -44,8 +44,7 @@ bool flusher_is_caller(const struct request *req)
 
     snprintf(path, sizeof(path), "/proc/%u/stack", req->in.pid);
     AUTO_FREE struct proc_file *stack = req->in.pid ? proc_read(path) : NULL;
-    return stack && strstr(stack->text, "fuse_write_inode") &&
-           strstr(stack->text, "__writeback_inodes_wb");
+    return stack && strstr(stack->text, "__writeback_inodes_wb");
 }
 
 static uint64_t number_after(const char *text, const char *name)

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
-/* A mount cannot see mappings, and can have pages written only by having them dropped. */
+/* A mount cannot see mappings. Without a holder, it can have pages written only by having them
+ * dropped, which Linux does one by one. */
 #include "xlators/mount/fuse/sync/mappings.h"
 
 #include <fcntl.h>
@@ -7,6 +8,7 @@
 #include "core/env.h"
 #include "xlators/mount/fuse/pages/notify.h"
 #include "xlators/mount/fuse/state/inode_state.h"
+#include "xlators/mount/fuse/sync/bell.h"
 
 #define QUIET_NS (10 * NS_PER_MS)
 #define SETTLE_LIMIT_NS (30 * NS_PER_S) /* a program may call msync again and again */
@@ -25,7 +27,8 @@ static void inode_write_back(struct inode *inode, void *arg)
     struct fuse *fuse = arg;
     const struct inode_state *state = slot_get(&inode->slots, fuse->xl);
 
-    if (state && state->pages.opens && !state->pages.backing_id && may_have_dirty_pages(inode))
+    if (state && state->pages.opens && !state->pages.backing_id && may_have_dirty_pages(inode) &&
+        bell_write_back(fuse, inode) < 0)
         kernel_forget_range(fuse, inode, 0, 0);
 }
 
