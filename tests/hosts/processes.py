@@ -49,7 +49,9 @@ def mounting_stays_in_the_automounters_group(test):
     def calls_of(*argv):
         test.run(["sh", "-c", 'exec "$@" >/dev/null 2>&1', "-", "strace", "-Dfqq", "-o", trace,
                   "-e", "trace=setsid,setpgid,mount,umount2", *argv])
-        return lambda: re.findall(r"(?m)^\d+ +(\w+)\(", trace.read_text(encoding="utf-8"))
+        # strace also shows each call that is too new for it, by its number.
+        return lambda: re.findall(r"(?m)^\d+ +(?!syscall_)(\w+)\(",
+                                  trace.read_text(encoding="utf-8"))
 
     calls = calls_of(mount.program, "-f", volfile, "-l", mount.log, mount.dir)
     test.await_true(lambda: "setsid" in calls(), "the client starts its own session")

@@ -149,6 +149,26 @@ def a_sync_writes_a_mapping_in_large_requests(test, clinic):
     clinic.delete("v", mount)
 
 
+def other_mounts_make_the_holder_read_nothing(test, clinic):
+    def bytes_read():
+        with open(f"/proc/{holder}/io", encoding="utf-8") as counts:
+            return int(counts.readline().split()[1])
+
+    if tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (6, 8):
+        test.skip("statmount needs Linux 6.8")
+        return
+    clinic.create("v", "distribute 1")
+    mount, other = moving.Mount(clinic.pool), test.fresh_dir("other")
+    holder, = holders(test, mount)
+    before = bytes_read()
+    for _ in range(10):
+        test.run(["sh", "-ec", 'mount -t tmpfs -o size=1m other "$0"; umount "$0"', other])
+    with open("/proc/self/mountinfo", "rb") as table:
+        test.check(bytes_read() - before < len(table.read()), "it has not read the mount table")
+    mount.umount()
+    clinic.delete("v")
+
+
 def a_stopped_mount_does_not_block_sync(test, clinic):
     clinic.create("v", "distribute 1")
     mount = moving.Mount(clinic.pool)
@@ -170,6 +190,7 @@ def main(test):
                                     an_unmount_ends_the_process_on_a_host_with_few_mounts,
                                     an_unmount_ends_a_running_arming,
                                     a_sync_writes_a_mapping_in_large_requests,
+                                    other_mounts_make_the_holder_read_nothing,
                                     a_stopped_mount_does_not_block_sync])
 
 

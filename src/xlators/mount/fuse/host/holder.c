@@ -304,6 +304,22 @@ static void *test_run(void *arg)
 
 /* --- the process ------------------------------------------------------------------------------ */
 
+static uint64_t mount_id_of(const struct holder_start *start)
+{
+    enum {
+        UNIQUE_MOUNT_ID = 0x4000
+    };
+    struct statx st;
+
+    return statx(AT_FDCWD, start->mountpoint,
+                 AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT | AT_SYMLINK_NOFOLLOW, UNIQUE_MOUNT_ID,
+                 &st) == 0 &&
+                   (st.stx_mask & UNIQUE_MOUNT_ID) &&
+                   makedev(st.stx_dev_major, st.stx_dev_minor) == start->dev
+               ? st.stx_mnt_id
+               : 0;
+}
+
 /* Through a detached copy of the mount, so that umount does not find it busy. It stays open: a
  * later lookup in the root would wait for the lock of a change that waits for a bell. */
 static int directory_open(struct holder *holder)
@@ -318,6 +334,7 @@ static int directory_open(struct holder *holder)
         return -errno;
     if (makedev(st.stx_dev_major, st.stx_dev_minor) != start->dev)
         return -EXDEV;
+    holder->mount_id = mount_id_of(start);
     snprintf(path, sizeof(path), ".meta/%s", start->directory);
     holder->directory = openat(copy, path, O_RDONLY | O_DIRECTORY);
     const int ret = holder->directory < 0 ? -errno : 0;

@@ -60,6 +60,7 @@ int holder_main(void);
 struct holder {
     struct holder_start start;
     int directory, mount_process;
+    uint64_t mount_id; /* the unique one of the mount at start.mountpoint; 0: unknown */
     _Atomic unsigned bell_count;
     _Atomic bool is_syncing; /* for a sync(2) */
 };

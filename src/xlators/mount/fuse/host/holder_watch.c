@@ -43,12 +43,29 @@ static bool is_mounted(void)
     return false;
 }
 
+/* statmount(2), since Linux 6.8. Unlike a stat of the path, it cannot make an umount find the mount
+ * busy. */
+static bool first_mount_exists(void)
+{
+    enum {
+        STATMOUNT_CALL = 457,
+        STATMOUNT_BYTES = 1024,
+    };
+    const struct {
+        uint32_t size, spare;
+        uint64_t id, fields;
+    } request = { sizeof(request), .id = watch.holder->mount_id };
+    uint64_t reply[STATMOUNT_BYTES / sizeof(uint64_t)];
+
+    return request.id && syscall(STATMOUNT_CALL, &request, reply, sizeof(reply), 0) == 0;
+}
+
 static void *mounts_watch(void *unused)
 {
     (void)unused;
     /* A table that changes while it is read may seem to lack a line. */
     for (int misses = 0; misses < 2;) {
-        misses = is_mounted() ? 0 : misses + 1;
+        misses = first_mount_exists() || is_mounted() ? 0 : misses + 1;
         if (misses == 0)
             poll(&(struct pollfd){ .fd = fileno(watch.mounts), .events = POLLPRI }, 1, -1);
     }
