@@ -4,6 +4,7 @@
 import ctypes
 import mmap
 import os
+import pathlib
 import re
 import signal
 import subprocess
@@ -18,6 +19,7 @@ import harness
 import moving
 import power
 
+KERNEL = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
 # Its table of mounts fits into one buffer of stdio.
 IN_A_SMALL_ROOT = """cd "$1"; mount --bind / root; mount -t proc proc root/proc
 mount --bind /dev root/dev; mount -t tmpfs -o size=1m run root/run; mount --bind "$2" root/media
@@ -154,7 +156,7 @@ def other_mounts_make_the_holder_read_nothing(test, clinic):
         with open(f"/proc/{holder}/io", encoding="utf-8") as counts:
             return int(counts.readline().split()[1])
 
-    if tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (6, 8):
+    if KERNEL < (6, 8):
         test.skip("statmount needs Linux 6.8")
         return
     clinic.create("v", "distribute 1")
@@ -165,6 +167,30 @@ def other_mounts_make_the_holder_read_nothing(test, clinic):
         test.run(["sh", "-ec", 'mount -t tmpfs -o size=1m other "$0"; umount "$0"', other])
     with open("/proc/self/mountinfo", "rb") as table:
         test.check(bytes_read() - before < len(table.read()), "it has not read the mount table")
+    mount.umount()
+    clinic.delete("v")
+
+
+def a_synced_mount_is_not_asked_by_sync(test, clinic):
+    """A frozen one could not answer. sync asks the file system that the holder serves."""
+    def serves():
+        return any(link.resolve().name == "fuse"
+                   for link in pathlib.Path(f"/proc/{holder}/task").glob("*/fd/64"))
+
+    def ends_after_a_sync():
+        test.run(["sync", "-f", mount.dir])
+        return harness.comes_true(lambda: not serves(), 3)
+
+    if KERNEL < (6, 18):
+        test.skip("fuseblk needs Linux 6.18")
+        return
+    clinic.create("v", "distribute 1")
+    mount = moving.Mount(clinic.pool)
+    holder, = holders(test, mount)
+    for name in "first", "second":
+        with open(mount.dir / name, "wb"):
+            test.check(serves(), "a change brings it back")
+        test.await_true(ends_after_a_sync, "the file system ends")
     mount.umount()
     clinic.delete("v")
 
@@ -191,6 +217,7 @@ def main(test):
                                     an_unmount_ends_a_running_arming,
                                     a_sync_writes_a_mapping_in_large_requests,
                                     other_mounts_make_the_holder_read_nothing,
+                                    a_synced_mount_is_not_asked_by_sync,
                                     a_stopped_mount_does_not_block_sync])
 
 

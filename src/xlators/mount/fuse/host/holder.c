@@ -44,6 +44,7 @@ enum {
     STACK_BYTES = 256 * 1024,
     POLL_NS = 20000,
     POLLS_MAX = 200000,
+    BLOCK_IDLE_S = 1, /* a program that syncs in a loop keeps the loop device */
 };
 
 struct held_bell {
@@ -390,8 +391,13 @@ int holder_main(void)
     reply(ret);
     if (ret < 0)
         _exit(1);
-    for (struct holder_command command; receive(&command, sizeof(command));)
+    for (struct holder_command command; receive(&command, sizeof(command));) {
         command_run(&holder, &command);
+        if (holder.has_block && holder.bell_count == 0 && command.verb != HOLDER_BLOCK &&
+            ppoll(&(struct pollfd){ .fd = CHANNEL, .events = POLLIN }, 1,
+                  &(struct timespec){ .tv_sec = BLOCK_IDLE_S }, NULL) == 0)
+            holder_block_stop(&holder);
+    }
     holder_ask(&holder, ASK_LEAVE);
     for (const struct held_bell *bell = bells; bell < bells + BELLS_MAX; bell++)
         if (bell->number) /* while the other threads still serve */

@@ -37,7 +37,7 @@ struct holder_start { /* the first message */
 };
 
 enum holder_verb {
-    HOLDER_BLOCK, /* starts the file system of holder_block.c */
+    HOLDER_BLOCK, /* before each arming: starts the file system of holder_block.c, if necessary */
     HOLDER_ARM,
     HOLDER_ALARM,
     HOLDER_TEST, /* calls syncfs after its reply */
@@ -62,6 +62,7 @@ struct holder {
     int directory, mount_process;
     uint64_t mount_id; /* the unique one of the mount at start.mountpoint; 0: unknown */
     _Atomic unsigned bell_count;
+    bool has_block;
     _Atomic bool is_syncing; /* for a sync(2) */
 };
 
@@ -69,4 +70,5 @@ struct holder {
 int holder_ask(const struct holder *holder, const char *name);
 must_check int holder_thread_start(void *(*fn)(void *), void *arg);
 must_check int holder_block_start(struct holder *holder);
+void holder_block_stop(struct holder *holder);
 must_check int holder_watch_start(struct holder *holder, int channel);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: LGPL-2.1-or-later */
 /* On the newest kernels sync(2) does not wait for FUSE's inodes, but it sends SYNCFS to a fuseblk
- * file system. So the holder serves an empty one, which is in no mount table.
+ * file system. So the holder serves an empty one, which is in no mount table. Every sync on the
+ * host waits for that, even if the holder is frozen, so it exists only while there are bells.
  *
  * The file system lasts as long as its context is open, and that close waits for replies unless the
  * device is closed. So each is in the descriptor table of one thread, and these end independently
@@ -31,7 +32,7 @@ enum {
 static struct {
     struct holder *holder;
     int context, ret;
-    sem_t is_kept, has_started;
+    sem_t is_kept, has_started, must_end, has_ended;
 } block;
 
 /* The calls are direct because sanitizers know only one descriptor table. */
@@ -44,11 +45,16 @@ static int descriptors_keep_only(int fd)
 
 static void *context_keep(void *unused)
 {
+    const int context = block.context;
+    const int ret = block.ret = descriptors_keep_only(context);
+
     (void)unused;
-    block.ret = descriptors_keep_only(block.context);
     sem_post(&block.is_kept);
-    for (;;)
-        pause();
+    if (ret < 0)
+        return NULL;
+    while (sem_wait(&block.must_end) < 0)
+        continue;
+    syscall(SYS_close, context); /* the device then fails */
     return NULL;
 }
 
@@ -113,6 +119,7 @@ static void *serve(void *unused)
     if (ret == 0)
         syscall(SYS_close, block.context);
     block.ret = ret;
+    const bool has_started = ret == 0;
     sem_post(&block.has_started);
     while (ret == 0) {
         if (read(DEVICE_FD, &request, sizeof(request)) > 0)
@@ -121,17 +128,35 @@ static void *serve(void *unused)
             ret = -errno;
     }
     syscall(SYS_close, DEVICE_FD);
+    if (has_started)
+        sem_post(&block.has_ended);
     return NULL;
 }
 
 int holder_block_start(struct holder *holder)
 {
-    block.holder = holder;
-    sem_init(&block.is_kept, 0, 0);
-    sem_init(&block.has_started, 0, 0);
+    if (holder->has_block)
+        return 0;
+    if (!block.holder) {
+        sem_init(&block.is_kept, 0, 0);
+        sem_init(&block.has_started, 0, 0);
+        sem_init(&block.must_end, 0, 0);
+        sem_init(&block.has_ended, 0, 0);
+        block.holder = holder;
+    }
     const int ret = holder_thread_start(serve, NULL);
     if (ret < 0)
         return ret;
     sem_wait(&block.has_started);
+    holder->has_block = block.ret == 0;
     return block.ret;
+}
+
+void holder_block_stop(struct holder *holder)
+{
+    assert(holder->has_block && holder->bell_count == 0);
+    sem_post(&block.must_end);
+    while (sem_wait(&block.has_ended) < 0)
+        continue;
+    holder->has_block = false;
 }

@@ -126,11 +126,29 @@ static uint64_t subject_begin(struct fuse *fuse, bool is_alarm)
     return nodeid;
 }
 
+/* Fails only if the holder has not replied. */
+static int block_start(struct fuse *fuse)
+{
+    const int ret = fuse->minor < WIRE_MINOR_FUSEBLK_SYNCFS
+                        ? 0
+                        : command_call(&fuse->bell, HOLDER_BLOCK, 0);
+
+    if (ret == -ETIMEDOUT)
+        return ret;
+    if (ret < 0 && !fuse->bell.misses_sync)
+        log_info(fuse->xl, ret,
+                 "only syncfs reaches %s, so it also syncs twice a second: on this kernel, sync "
+                 "needs a loop device",
+                 fuse->mountpoint);
+    fuse->bell.misses_sync = ret < 0;
+    return 0;
+}
+
 static int arm(struct fuse *fuse, bool is_for_test)
 {
     struct bell *bell = &fuse->bell;
     const uint64_t nodeid = subject_begin(fuse, false);
-    const int ret = command_call(bell, HOLDER_ARM, nodeid);
+    const int ret = block_start(fuse) ?: command_call(bell, HOLDER_ARM, nodeid);
 
     HOLD(&fuse->mutex);
     if (ret == 0 && !bell->has_subject_rung) {
@@ -207,24 +225,6 @@ static int holder_connect(struct fuse *fuse)
     return message_call(bell, start, sizeof(*start));
 }
 
-/* Fails only if the holder has not replied. */
-static int block_start(struct fuse *fuse)
-{
-    const int ret = fuse->minor < WIRE_MINOR_FUSEBLK_SYNCFS
-                        ? 0
-                        : command_call(&fuse->bell, HOLDER_BLOCK, 0);
-
-    if (ret == -ETIMEDOUT)
-        return ret;
-    if (ret < 0)
-        log_info(fuse->xl, ret,
-                 "only syncfs reaches %s, so it also syncs twice a second: on this kernel, sync "
-                 "needs a loop device",
-                 fuse->mountpoint);
-    fuse->bell.misses_sync = ret < 0;
-    return 0;
-}
-
 static void holder_start(struct fuse *fuse)
 {
     struct bell *bell = &fuse->bell;
@@ -235,7 +235,7 @@ static void holder_start(struct fuse *fuse)
         return holder_fail(fuse, ret,
                            bell->is_hopeless ? "that needs root with CAP_SYS_ADMIN"
                                              : "its fuse-sync process cannot open the mount point");
-    ret = block_start(fuse) ?: arm(fuse, true) ?: command_call(bell, HOLDER_TEST, 0);
+    ret = arm(fuse, true) ?: command_call(bell, HOLDER_TEST, 0);
     if (ret < 0)
         holder_fail(fuse, ret, "the kernel does not behave as expected");
 }
