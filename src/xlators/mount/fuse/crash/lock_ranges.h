@@ -11,7 +11,7 @@
 #include "xlators/mount/fuse/state/state.h"
 
 enum {
-    RANGE_UNKNOWN = 3 /* beside F_RDLCK, F_WRLCK and F_UNLCK: release 0.7 has handed it over */
+    RANGE_UNKNOWN = 3 /* beside F_RDLCK, F_WRLCK and F_UNLCK: from 0.7, through each hand-over */
 };
 
 struct range_lock {

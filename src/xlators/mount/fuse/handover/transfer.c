@@ -44,8 +44,6 @@ static void losses_transfer(struct handover *state, struct fuse *fuse)
     struct losses *losses = inode_table_losses(fuse->xl->graph->inodes);
 
     handover_losses(state, losses);
-    if (state->version < 5) /* 0.8 had one cursor */
-        return;
     const bool is_behind = handover_number(state, fuse->meta_heard != losses->count);
     if (state->is_loading)
         fuse->meta_heard = losses->count - is_behind;

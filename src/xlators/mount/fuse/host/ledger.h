@@ -32,8 +32,7 @@ enum record_kind {
 
 enum record_mark {
     MARK_OWES_LOSS = 1 << 0, /* its next fsync fails */
-    MARK_CHANGED = 1 << 1,   /* of an inode: by this process */
-    MARK_IN_DOUBT = 1 << 2,  /* likewise: the kernel may have other permissions (vouch.h) */
+    MARK_IN_DOUBT = 1 << 2,  /* of an inode: the kernel may have other permissions (vouch.h) */
     MARK_LOST = 1 << 3,      /* this and the rest are of an open file */
     MARK_FLOCK = 1 << 4,     /* it may have a lock that has no record, as the next */
     MARK_RANGE_LOCK = 1 << 5,
@@ -79,7 +78,7 @@ struct ledger {
     uint32_t device_count;
     uint32_t short_lives; /* of the processes before this one, in a row */
     _Atomic uint32_t record_count;
-    _Atomic uint32_t has_deferred; /* only 0.8 sets it, while it holds back new files */
+    uint32_t unused;
     uint32_t connection_bytes;
     uint64_t began_ns;
     uint8_t connection[PATH_MAX + 212]; /* in the hand-over's encoding */

@@ -105,16 +105,13 @@ void pages_handle_transfer(struct handover *state, struct fuse *fuse, struct han
     HANDOVER(state, own->version);
     HANDOVER(state, own->is_watched);
     HANDOVER(state, own->is_direct);
-    if (state->version < 5) /* whether a write has had O_DIRECT */
-        handover_number(state, true);
     HANDOVER(state, own->has_failed);
     HANDOVER(state, own->has_lost_pages);
     HANDOVER(state, own->writes_unseen);
     const int lease = handover_descriptor(state,
                                           own->lease ? own->lease->fd : own->inherited_lease);
     pages_keep_copies(fuse, node->pages.file);
-    if (state->version >= 5)
-        fingerprints_transfer(state, handle, node->pages.file);
+    fingerprints_transfer(state, handle, node->pages.file);
     if (!state->is_loading)
         return;
     fuse->pages.lock_files.are_needed |= own->writes_unseen;

@@ -21,7 +21,6 @@
 struct load {
     struct fuse *fuse;
     struct handover *state;
-    bool had_deferred;
 };
 
 /* Owned. NULL: a failure. */
@@ -56,8 +55,7 @@ static void inode_load(const struct load *load, const struct ledger_record *reco
                                                  .gid = (uint32_t)owner };
     vouch_restore(inode, owner, record->inode.mode, record->marks & MARK_IN_DOUBT);
     ledger_note_permissions(node, inode);
-    if ((record->marks & MARK_OWES_LOSS) ||
-        (load->had_deferred && (S_ISDIR(inode->type) || (record->marks & MARK_CHANGED))))
+    if (record->marks & MARK_OWES_LOSS)
         inode_note_loss(inode, -EIO);
     ledger_note_losses(load->fuse, inode);
     unsynced_inherit(load->fuse, inode, record->inode.stamp);
@@ -175,14 +173,14 @@ int fuse_recovery_load(struct fuse *fuse, struct handover *state, const struct l
     fuse->root = inode_get(graph->inodes, &gfid_root);
     if (!handover_has(state, fuse->root) || !handover_require(state, bytes >= sizeof(*ledger)))
         return state->error;
-    const struct load load = { fuse, state, ledger->has_deferred };
+    const struct load load = { fuse, state };
     connection_load(fuse, state, ledger);
     handover_require(state,
                      ledger->record_count <= (bytes - sizeof(*ledger)) / sizeof(*ledger->records));
     records_load(&load, ledger);
     if (state->error)
         return state->error;
-    recovery_fail_writers(fuse, load.had_deferred);
+    recovery_fail_writers(fuse);
     recovery_spread_losses(fuse);
     fuse->crash.former_losses = ledger->losses;
     if (fuse->crash.ledger) /* the stamps stay valid, should this process crash too */

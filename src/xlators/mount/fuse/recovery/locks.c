@@ -64,15 +64,9 @@ static bool is_writer(struct fuse *fuse, const struct handle *handle, pid_t proc
     return has_losses && process && env_open_files_each(process, has_lost_write, fuse) >= 0;
 }
 
-struct search {
-    struct fuse *fuse;
-    bool is_everybody;
-};
-
 static void writers_hop(void *arg)
 {
-    const struct search *search = arg;
-    struct fuse *fuse = search->fuse;
+    struct fuse *fuse = arg;
 
     for_each_handle(at, fuse)
     {
@@ -84,7 +78,7 @@ static void writers_hop(void *arg)
             recovery_fail_holder(fuse, at, false);
         for (const struct range_lock *lock = all; lock && lock->type != F_UNLCK; lock++) {
             if (lock == all || lock->pid != lock[-1].pid)
-                fails = search->is_everybody || is_writer(fuse, at, lock->pid);
+                fails = is_writer(fuse, at, lock->pid);
             if (fails)
                 recovery_fail_holder(fuse, at, lock->is_flock);
         }
@@ -92,9 +86,9 @@ static void writers_hop(void *arg)
 }
 
 /* SQLite's index in shared memory would go on naming the lost part of its log. */
-void recovery_fail_writers(struct fuse *fuse, bool is_everybody)
+void recovery_fail_writers(struct fuse *fuse)
 {
-    hop(pool_default(), writers_hop, &(struct search){ fuse, is_everybody });
+    hop(pool_default(), writers_hop, fuse);
 }
 
 void recovery_spread_losses(struct fuse *fuse)

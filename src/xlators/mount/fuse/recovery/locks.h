@@ -7,8 +7,8 @@
 /* Fails what the handle's lock has protected, and bars its process (crash/former_holders.h). The
  * handle keeps any lock that it can inherit. */
 void recovery_fail_holder(struct fuse *fuse, struct handle *handle, bool is_flock) nowait;
-/* Does that to each process which has lost a write. is_everybody: nobody can tell who has. */
-void recovery_fail_writers(struct fuse *fuse, bool is_everybody);
+/* Does that to each process which has lost a write. */
+void recovery_fail_writers(struct fuse *fuse);
 /* Makes the files fail that those two have affected. */
 void recovery_spread_losses(struct fuse *fuse);
 /* After the handle was opened again, or found to be void. */

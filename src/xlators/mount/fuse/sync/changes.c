@@ -2,19 +2,16 @@
 #include "xlators/mount/fuse/sync/changes.h"
 
 #include "core/env.h"
-#include "xlators/mount/fuse/host/ledger.h"
 #include "xlators/mount/fuse/state/inode_state.h"
 
 static void note(struct fuse *fuse, struct inode_state *state)
 {
     struct changes *changes = &fuse->changes;
 
-    if (state) {
+    if (state)
         state->changed_ns = env_now_ns() ?: 1;
-        ledger_mark(state->crash.record, MARK_CHANGED, true);
-    } else {
+    else
         changes->have_unlisted = true;
-    }
     if (changes->exist)
         return;
     changes->sessions = fuse->xl->graph->brick_sessions;
