@@ -62,6 +62,8 @@ def glusterfs_reads_the_last_data_brick(test, clinic):
     os.rename(volume.bricks[1].dir, volume.bricks[1].dir + ".away")
     power.restore([disk])
     volume.await_true(lambda: volume.bricks[0].pids() and volume.bricks[2].pids(), "two bricks run")
+    volume.await_true(lambda: "BLOCKS_IN_DOUBT" in clinic.here.try_gluster("health", "--json").text,
+                      "health reports the doubt")
     glusterfs_reads(test, volume, data)
 
 

@@ -28,6 +28,8 @@ static json_t *bitrot_summary(const struct volume *volume, const json_t *replies
         const json_t *state = data_state_part(replies, i, "bitrot");
         field_add(summary, "damaged",
                   field_number(state, "damaged") - field_number(state, "doubtful"));
+        if (field_number(state, "doubtful") > 0)
+            field_add(summary, "doubtful", field_number(state, "doubtful"));
         field_add(summary, "repaired", field_number(state, "repaired"));
         if (command_truth(state, "scrubbing"))
             field_put(summary, "scrubbing", json_true());
@@ -99,6 +101,17 @@ static void bitrot_damage(struct finding *f)
                        f->name);
 }
 
+static void blocks_in_doubt(struct finding *f)
+{
+    const long long count = field_number(json_object_get(f->volume, "bitrot"), "doubtful");
+
+    if (count <= 0)
+        return;
+    finding_text(f, "After a crash, the bricks of volume %s have %s to compare with other copies.",
+                 f->name, human_count(count, "file", "files").text);
+    finding_fix(f, NULL, "gluster volume bitrot %s scrub status", f->name);
+}
+
 static void disk_returns_damage(struct finding *f)
 {
     for_each_in(brick, json_object_get(f->volume, "bitrot"), "failing-bricks") {
@@ -166,6 +179,8 @@ static void checksums_pending(struct finding *f)
 const struct finding_kind bitrot_findings[] = {
     { "BITROT_DAMAGE", SEVERITY_CRITICAL, SCOPE_VOLUME, bitrot_damage,
       "The other bricks repair them within seconds. Restore those that stay, and check the disk." },
+    { "BLOCKS_IN_DOUBT", SEVERITY_WARNING, SCOPE_VOLUME, blocks_in_doubt,
+      "Self-heal does that when all bricks of a set are up." },
     { "DISK_RETURNS_DAMAGE", SEVERITY_WARNING, SCOPE_BRICK, disk_returns_damage,
       "This ends after a scrub that finds no more. If it comes back, replace the disk." },
     { "SNAPSHOT_DAMAGE", SEVERITY_WARNING, SCOPE_VOLUME, snapshot_damage,
