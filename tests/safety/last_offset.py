@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: LGPL-2.1-or-later
-"""A byte at the last offset that the bricks' file system has is read, healed, scrubbed, and kept by
+"""A byte at the last offset that the bricks' file system has is read, healed, repaired, and kept by
 a snapshot. Nothing may round it up beyond that limit."""
 import errno
 import os
@@ -27,6 +27,12 @@ def get(path, offset):
         return os.pread(fd, 1, offset)
     finally:
         os.close(fd)
+
+
+def rot(path, offset):
+    before = os.stat(path)
+    put(path, offset, b"x")
+    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
 
 
 def brick_on(test, site, kind, name):
@@ -64,6 +70,11 @@ def on_file_system(test, site, kind):
     site.command("bitrot", "scrub", "ondemand")
     site.await_true(is_scrubbed, "the scrub ends")
     test.check("Error count: 0" in site.command("bitrot", "scrub", "status"), "and finds nothing")
+    for offset in OFFSETS[kind]:
+        rot(f"{bricks[0].dir}/{offset}", offset)
+    site.command("bitrot", "scrub", "ondemand")
+    site.await_true(lambda: all(get(f"{bricks[0].dir}/{offset}", offset) == b"a"
+                                for offset in OFFSETS[kind]), "damage there is repaired")
     gluster("snapshot", "create", kind, "v", "no-timestamp", "force")
     for offset in OFFSETS[kind]:
         put(f"{root}/{offset}", offset, b"b")

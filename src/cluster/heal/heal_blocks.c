@@ -106,7 +106,7 @@ static bool blocks_repair(struct heal *root, unsigned brick, block_repair_fn *re
         ret = heal_fork(root, &block.gfid, &heal);
         if (ret == 0 && is_first)
             is_restored = size_restore(heal, &block, brick) == 0;
-        const uint64_t number = MIN(be64toh(block.number), INT64_MAX / SPAN_BYTES - 1);
+        const uint64_t number = MIN(be64toh(block.number), INT64_MAX / SPAN_BYTES);
         if (ret == 0 && (is_restored || repair(heal, number * SPAN_BYTES, brick) == 0)) {
             root->healer->repairs++;
             has_repaired = true;

@@ -96,8 +96,7 @@ static int file_compare(struct comparer *comparer, struct heal *heal)
     bool is_disputed = false;
     int ret = 0;
 
-    for (uint64_t first = 0, next = 0; ret == 0 && first < INT64_MAX / SPAN_BYTES - DIGESTED_SPANS;
-         first = next) {
+    for (uint64_t first = 0, next = 0; ret == 0 && first <= INT64_MAX / SPAN_BYTES; first = next) {
         ret = heal_must_yield(heal) ? -ECANCELED : suspects_find(comparer, heal, first, &next);
         heal_pace_entries(heal, 1);
         for (size_t i = 0; ret == 0 && i < DIGESTED_SPANS; i++) {

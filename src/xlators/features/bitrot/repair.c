@@ -186,7 +186,7 @@ static int request_parse(const struct ipc_args *in, gfid_t *ret_gfid, struct rep
                                    .bytes = data ? data->bytes : 0,
                                    .settled = (uint32_t)settled,
                                    .outvoted = (uint32_t)(outvoted & settled) };
-    return ret_repair->number >= INT64_MAX / (spoils ? SUM_BLOCK_BYTES : SPAN_BYTES) ? -EINVAL : 0;
+    return ret_repair->number > INT64_MAX / (spoils ? SUM_BLOCK_BYTES : SPAN_BYTES) ? -EINVAL : 0;
 }
 
 int repair_serve(struct bitrot *bitrot, const struct ipc_args *in, struct ipc_reply *out)
