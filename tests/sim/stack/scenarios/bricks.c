@@ -3,6 +3,7 @@
 #include <limits.h>
 #include <unistd.h>
 
+#include "../capacity.h"
 #include "../trace.h"
 #include "../trash.h"
 #include "cluster/cluster.h"
@@ -471,7 +472,29 @@ static void the_trash_waits_briefly_for_a_late_brick(void)
         boot_brick(2);
 }
 
+/* The full brick cannot create what it has missed. ESTALE would say that it was deleted. */
+static void a_file_that_a_full_brick_lacks_has_no_quorum(void)
+{
+    begin(replica_3);
+    crash_brick(0);
+    const unsigned dir = make_directory(ROOT), object = make_file(dir, NAME_A, 0);
+    struct file *file = open_file(&first, object);
+    capacity_refused_names_percent[admin_server(0)] = 100;
+    boot_brick(0);
+    crash_brick(1);
+    disturbance_begin();
+    const int changes[] = { file_write(file, OWNER), name_create(&first, dir, NAME_B, NULL) };
+    for (size_t i = 0; i < ARRAY_SIZE(changes); i++)
+        if (changes[i] != -ENOTCONN)
+            wrong("change %zu has ended with %d, and not with ENOTCONN", i, changes[i]);
+    capacity_refused_names_percent[admin_server(0)] = 0;
+    boot_brick(1);
+    must(file_close(file), "close");
+    run_verify();
+}
+
 const struct scenario brick_scenarios[] = {
+    { "full-brick-lacks-file", a_file_that_a_full_brick_lacks_has_no_quorum },
     { "trash-late-brick", the_trash_waits_briefly_for_a_late_brick },
     { "superseded-volfile", an_edit_of_the_graph_does_not_wait_for_the_next_one },
     { "one-to-three-outage", empty_bricks_do_not_outvote_the_full_one },
