@@ -79,7 +79,7 @@ def fuseblk_needs_no_node_of_its_device(test, target):
     fstab("srv:/v", target, "fuseblk")
     copy = test.fresh_dir("dev")
     shown = test.run(["unshare", "-m", "sh", "-ec", f"""
-        mount -t tmpfs dev {copy}
+        mount -t tmpfs -o size=1m dev {copy}
         cp -a /dev/null /dev/urandom /dev/fuse /dev/loop-control {copy}
         mount --bind {copy} /dev
         mount {target}
