@@ -357,6 +357,7 @@ struct verifier {
     uint64_t bytes;     /* that the last step has read */
     bool has_failed;    /* some block */
     void *buffer;       /* to be freed */
+    uint32_t *failed;   /* may be NULL; a mask of blocks for each span, the last one first */
 };
 
 /* Checks the next few spans that are not holes. */

@@ -103,6 +103,8 @@ static int suspects_examine(struct file *file, void *arg)
         env_drop_pages(file->fd, span * SPAN_BYTES, SPAN_BYTES);
         ret = span_examine(file, span, examined);
         step->verifier->has_failed |= ret == 0 && examined->failed;
+        if (ret == 0 && step->verifier->failed)
+            step->verifier->failed[step->verifier->end - 1 - span] = examined->failed;
     }
     return ret;
 }
@@ -123,16 +125,29 @@ int verifier_step(struct verifier *verifier)
     return ret < 0 || !step.suspects ? ret : file_work(&file, suspects_examine, &step);
 }
 
-int range_verify(struct bitrot *bitrot, struct inode *inode, uint64_t offset, uint64_t bytes)
+static struct verifier verifier_of(struct bitrot *bitrot, struct inode *inode, uint64_t offset,
+                                   uint64_t bytes)
 {
-    struct verifier verifier = { bitrot, inode, .next = offset / SPAN_BYTES };
+    const uint64_t end = offset > INT64_MAX ? 0 : spans_up_to(MIN(offset + bytes, INT64_MAX));
+
+    return (struct verifier){ bitrot, inode, .next = MIN(offset / SPAN_BYTES, end), .end = end };
+}
+
+static int verifier_run(struct verifier *verifier)
+{
     int ret = 0;
 
-    verifier.end = offset > INT64_MAX ? 0 : spans_up_to(MIN(offset + bytes, INT64_MAX));
-    while (ret == 0 && verifier.next < verifier.end)
-        ret = verifier_step(&verifier);
-    free(verifier.buffer);
-    return ret == -ENOENT ? 0 : ret ?: verifier.has_failed ? -EIO : 0;
+    while (ret == 0 && verifier->next < verifier->end)
+        ret = verifier_step(verifier);
+    free(TAKE(verifier->buffer));
+    return ret == -ENOENT ? 0 : ret;
+}
+
+int range_verify(struct bitrot *bitrot, struct inode *inode, uint64_t offset, uint64_t bytes)
+{
+    struct verifier verifier = verifier_of(bitrot, inode, offset, bytes);
+
+    return verifier_run(&verifier) ?: verifier.has_failed ? -EIO : 0;
 }
 
 /* --- RCHECKSUM -------------------------------------------------------------------------------- */
@@ -174,6 +189,47 @@ static bool matching_rchecksum(struct bitrot *bitrot, struct call *call,
     return false;
 }
 
+/* Where a block has failed, the reply gets a random sum, which equals no other brick's. */
+static int failed_sums_void(const struct verifier *verifier, const struct rchecksum_args *in,
+                            struct dict *reply)
+{
+    const struct dict_value *value = dict_get(reply, BLOCK_SUMS_KEY);
+    int64_t unit;
+
+    if (!value || !value->data || dict_get_int(in->xdata, BLOCK_SUMS_KEY, &unit) < 0 ||
+        unit < SUM_BLOCK_BYTES || (in->offset | (uint64_t)unit) % SUM_BLOCK_BYTES)
+        return -EIO;
+    const uint32_t bytes = value->bytes;
+    AUTO_FREE uint64_t *sums = malloc(bytes + 1);
+    if (!sums)
+        return -ENOMEM;
+    memcpy(sums, value->data, bytes);
+    for (uint64_t at = 0; at < in->size && at <= INT64_MAX - in->offset; at += SUM_BLOCK_BYTES) {
+        const uint64_t block = (in->offset + at) / SUM_BLOCK_BYTES, index = at / (uint64_t)unit;
+        if (!(verifier->failed[verifier->end - 1 - block / SPAN_BLOCKS] >> block % SPAN_BLOCKS & 1))
+            continue;
+        if (index >= bytes / sizeof(*sums)) /* the disk has cut the file */
+            return -EIO;
+        env_random(&sums[index], sizeof(*sums));
+    }
+    return dict_set_bytes(reply, BLOCK_SUMS_KEY, sums, bytes);
+}
+
+/* A crash leaves a few stale checksums. With EIO, a heal would copy all that surrounds them. */
+static int judged_rchecksum(struct bitrot *bitrot, struct call *call,
+                            const struct rchecksum_args *in, struct rchecksum_reply *out)
+{
+    struct verifier verifier = verifier_of(bitrot, in->fd->inode, in->offset, in->size);
+    AUTO_FREE uint32_t *failed = verifier.failed = calloc(verifier.end - verifier.next + 1,
+                                                          sizeof(*failed));
+    int ret = failed ? verifier_run(&verifier) : -ENOMEM;
+
+    ret = ret ?: fop_rchecksum(first_child(bitrot->xl), call, in, out);
+    if (ret >= 0 && verifier.has_failed && (ret = failed_sums_void(&verifier, in, out->xdata)) < 0)
+        rchecksum_reply_fini(out);
+    return ret;
+}
+
 /* Unverified, a lost block would look to a heal like a hole. */
 int bitrot_rchecksum(struct xlator *xl, struct call *call, const struct rchecksum_args *in,
                      struct rchecksum_reply *out)
@@ -182,6 +238,8 @@ int bitrot_rchecksum(struct xlator *xl, struct call *call, const struct rchecksu
         return fop_rchecksum(first_child(xl), call, in, out);
     if (matching_rchecksum(xl->state, call, in, out))
         return 0;
+    if (dict_get(in->xdata, BITROT_VERDICTS_KEY))
+        return judged_rchecksum(xl->state, call, in, out);
     return range_verify(xl->state, in->fd->inode, in->offset, in->size)
                ?: fop_rchecksum(first_child(xl), call, in, out);
 }

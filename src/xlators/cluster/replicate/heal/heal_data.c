@@ -104,7 +104,8 @@ static int window_narrow(struct copy *copy, unsigned block_bytes, struct dict *x
     const brick_set bricks = others | BRICK_BIT(copy->source);
     AUTO(fanout) fan = fanout_new(&heal->call, heal->settings.count);
 
-    if (!fan || (xdata && dict_set_uint(xdata, BLOCK_SUMS_KEY, block_bytes) < 0))
+    if (!fan || (xdata && (dict_set_uint(xdata, BLOCK_SUMS_KEY, block_bytes) < 0 ||
+                           dict_set_int(xdata, BITROT_VERDICTS_KEY, 1) < 0)))
         return -ENOMEM;
     for (unsigned first = 0; (count = run_next(copy, &first, count_max)); first += count) {
         const struct rchecksum_args args = { .fd = heal->fd,
