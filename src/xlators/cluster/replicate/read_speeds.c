@@ -45,6 +45,14 @@ static brick_set fast_ones(const struct read_speeds *speeds, brick_set sources)
     return fast ?: sources;
 }
 
+/* One brick replaces a slow one. With several, that file would get more of a link than others. */
+static brick_set candidates_of(brick_set fast, brick_set preferred)
+{
+    if (!preferred || (fast & preferred))
+        return fast & preferred ?: fast;
+    return BRICK_BIT(bricks_first(fast & ~(BRICK_BIT(bricks_first(preferred)) - 1) ?: fast));
+}
+
 static unsigned choose_locked(struct read_speeds *speeds, brick_set sources, brick_set preferred,
                               uint64_t flow, uint32_t bytes)
 {
@@ -58,7 +66,7 @@ static unsigned choose_locked(struct read_speeds *speeds, brick_set sources, bri
             return i;
         }
     }
-    for_each_brick(i, fast & preferred ?: fast) {
+    for_each_brick(i, candidates_of(fast, preferred)) {
         const struct read_speed *speed = &speeds->bricks[i];
         /* Flows take turns on a connection, so the others' bytes count for little. */
         const uint64_t ahead = speed->flow_bytes[flow % FLOW_BUCKETS] + speed->queued_bytes / 8;
